@@ -22,6 +22,7 @@ type Locality struct {
 
 // Connect holds the service mesh settings of an instance.
 type Connect struct {
-	Native         bool    `json:"Native,omitempty"`
-	SidecarService Sidecar `json:"SidecarService,omitempty" bexpr:"-"`
+	Native         bool      `json:"Native,omitempty"`
+	SidecarService Sidecar   `json:"SidecarService,omitempty" bexpr:"-"`
+	PeerMeta       *PeerMeta `json:"PeerMeta,omitempty" bexpr:"-" msg:"PeerMeta,omitempty"` // only in the connect rows of an imported service
 }

@@ -9,16 +9,42 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Connect) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
-	// string "Native"
-	o = append(o, 0x82, 0xa6, 0x4e, 0x61, 0x74, 0x69, 0x76, 0x65)
-	o = msgp.AppendBool(o, z.Native)
-	// string "SidecarService"
-	o = append(o, 0xae, 0x53, 0x69, 0x64, 0x65, 0x63, 0x61, 0x72, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
-	o, err = z.SidecarService.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "SidecarService")
-		return
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.PeerMeta == nil {
+		zb0001Len--
+		zb0001Mask |= 0x4
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Native"
+		o = append(o, 0xa6, 0x4e, 0x61, 0x74, 0x69, 0x76, 0x65)
+		o = msgp.AppendBool(o, z.Native)
+		// string "SidecarService"
+		o = append(o, 0xae, 0x53, 0x69, 0x64, 0x65, 0x63, 0x61, 0x72, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+		o, err = z.SidecarService.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "SidecarService")
+			return
+		}
+		if (zb0001Mask & 0x4) == 0 { // if not omitted
+			// string "PeerMeta"
+			o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4d, 0x65, 0x74, 0x61)
+			if z.PeerMeta == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.PeerMeta.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "PeerMeta")
+					return
+				}
+			}
+		}
 	}
 	return
 }
@@ -53,6 +79,23 @@ func (z *Connect) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "SidecarService")
 				return
 			}
+		case "PeerMeta":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.PeerMeta = nil
+			} else {
+				if z.PeerMeta == nil {
+					z.PeerMeta = new(PeerMeta)
+				}
+				bts, err = z.PeerMeta.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "PeerMeta")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -67,7 +110,12 @@ func (z *Connect) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Connect) Msgsize() (s int) {
-	s = 1 + 7 + msgp.BoolSize + 15 + z.SidecarService.Msgsize()
+	s = 1 + 7 + msgp.BoolSize + 15 + z.SidecarService.Msgsize() + 9
+	if z.PeerMeta == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.PeerMeta.Msgsize()
+	}
 	return
 }
 

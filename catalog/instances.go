@@ -46,7 +46,7 @@ func (i *Instance) nilEmptyFields() {
 // another service name.
 func PutInstance(tx *state.Tx, node string, i *Instance) *Instance {
 	row := *i
-	row.Node = node
+	row.Node, row.Connect.PeerMeta = node, nil
 	if row.Weights == nil {
 		row.Weights = &Weights{Passing: 1, Warning: 1}
 	}

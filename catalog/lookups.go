@@ -234,8 +234,8 @@ func (s *Service) AtAddress(tx *state.Tx, az acl.Authorizer, q *AtAddress) (*Add
 
 // VirtualAddress serves VirtualAddressQuery.
 func (s *Service) VirtualAddress(tx *state.Tx, az acl.Authorizer, q *VirtualAddress) (string, uint64, error) {
-	v, index := FindVirtualIP(tx, q.Service)
-	if v == nil || !az.Allow(acl.Service, q.Service, acl.Read) {
+	v, index := FindPeerVirtualIP(tx, q.Peer, q.Service)
+	if v == nil || !az.Allow(acl.Service, q.Service, readAccess(q.Peer)) {
 		return "", index, nil
 	}
 	return v.Address(), index, nil

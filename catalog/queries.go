@@ -213,7 +213,11 @@ type AddressOwners struct {
 }
 
 // VirtualAddress requests the virtual IP of a service. The result is "" if it has none.
-type VirtualAddress struct{ Service string }
+type VirtualAddress struct {
+	Service string
+
+	Peer string `msg:"Peer,omitempty"` // of a service imported from this peer; see PeerQuery
+}
 
 // Count is the argument of UsageQuery.
 type Count struct{}

@@ -2420,10 +2420,28 @@ func (z *Usage) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z VirtualAddress) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 1
-	// string "Service"
-	o = append(o, 0x81, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
-	o = msgp.AppendString(o, z.Service)
+	// check for omitted fields
+	zb0001Len := uint32(2)
+	var zb0001Mask uint8 /* 2 bits */
+	_ = zb0001Mask
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x2
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Service"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+		o = msgp.AppendString(o, z.Service)
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
+		}
+	}
 	return
 }
 
@@ -2451,6 +2469,12 @@ func (z *VirtualAddress) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Service")
 				return
 			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -2465,6 +2489,6 @@ func (z *VirtualAddress) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z VirtualAddress) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service)
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(z.Peer)
 	return
 }

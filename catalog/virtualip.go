@@ -13,6 +13,7 @@ import (
 // A VirtualIP holds the mesh addresses of a service. Its automatic address is 240.0.0.0 plus Number.
 type VirtualIP struct {
 	Service  string
+	Peer     string `msg:"Peer,omitempty"` // set for an imported service
 	Number   uint32
 	Reserved bool // a config entry names the service, so it needs no instances to retain the address
 	// Manual lists additional addresses assigned with SetManual. Each belongs to only one service.
@@ -23,7 +24,7 @@ type VirtualIP struct {
 type FreeVirtualIP struct{ Number uint32 }
 
 var (
-	virtualIPs = state.NewTable("virtual-ips", func(v *VirtualIP) string { return state.FoldKey(v.Service) },
+	virtualIPs = state.NewTable("virtual-ips", func(v *VirtualIP) string { return virtualIPKey(v.Peer, v.Service) },
 		state.Index[VirtualIP]{Name: "number", Keys: state.One(func(v *VirtualIP) string { return numberKey(v.Number) })},
 		state.Index[VirtualIP]{Name: "manual", Keys: func(v *VirtualIP) []string {
 			keys := make([]string, len(v.Manual))
@@ -34,6 +35,14 @@ var (
 		}})
 	freeVirtualIPs = state.NewTable("free-virtual-ips", func(s *FreeVirtualIP) string { return numberKey(s.Number) })
 )
+
+// virtualIPKey sorts imported services last. Folded names are valid UTF-8, and never start with their prefix.
+func virtualIPKey(peer, service string) string {
+	if peer == "" {
+		return state.FoldKey(service)
+	}
+	return "\xff" + state.FoldKey(peer, service)
+}
 
 // numberKey returns a table key that sorts numerically.
 func numberKey(n uint32) string { return fmt.Sprintf("%08x\x00", n) }
@@ -57,10 +66,14 @@ func (v *VirtualIP) Address() string {
 // assignVirtualIP returns the virtual IP of a service, assigning the lowest free one if it has none. It returns nil if the range is
 // exhausted.
 func assignVirtualIP(tx *state.Tx, service string) *VirtualIP {
-	if v := virtualIPs.Get(tx, state.FoldKey(service)); v != nil {
+	return assignVirtualIPOf(tx, "", service)
+}
+
+func assignVirtualIPOf(tx *state.Tx, peer, service string) *VirtualIP {
+	if v := virtualIPs.Get(tx, virtualIPKey(peer, service)); v != nil {
 		return v
 	}
-	v := &VirtualIP{Service: service, Number: 1}
+	v := &VirtualIP{Service: service, Peer: peer, Number: 1}
 	if s := lowestFreeVirtualIP(tx); s != nil {
 		v.Number = s.Number
 		freeVirtualIPs.Delete(tx, s)
@@ -102,8 +115,16 @@ func ReleaseVirtualIP(tx *state.Tx, service string) {
 
 // FindVirtualIP returns the virtual IPs of a service, or nil, and the index at which any virtual IP last changed.
 func FindVirtualIP(tx *state.Tx, service string) (*VirtualIP, uint64) {
-	return virtualIPs.Get(tx, state.FoldKey(service)), tx.Unwatched().Changed(virtualIPs.Name())
+	return FindPeerVirtualIP(tx, "", service)
 }
+
+// FindPeerVirtualIP is FindVirtualIP for a service that is imported from a peer, or for a local one if peer is "".
+func FindPeerVirtualIP(tx *state.Tx, peer, service string) (*VirtualIP, uint64) {
+	return virtualIPs.Get(tx, virtualIPKey(peer, service)), tx.Unwatched().Changed(virtualIPs.Name())
+}
+
+// WatchVirtualIPs watches all virtual IPs.
+func WatchVirtualIPs(tx *state.Tx) { tx.Changed(virtualIPs.Name()) }
 
 // freeUnusedVirtualIP frees a service's address if the service has no instances, sidecar proxies or reservation.
 func freeUnusedVirtualIP(tx *state.Tx, service string) {
@@ -111,6 +132,10 @@ func freeUnusedVirtualIP(tx *state.Tx, service string) {
 	if v == nil || v.Reserved || instances.First(tx, "service", state.FoldKey(service)) != nil || instances.First(tx, "connect", state.FoldKey(service)) != nil {
 		return
 	}
+	freeVirtualIP(tx, v)
+}
+
+func freeVirtualIP(tx *state.Tx, v *VirtualIP) {
 	virtualIPs.Delete(tx, v)
 	freeVirtualIPs.Insert(tx, &FreeVirtualIP{v.Number})
 }

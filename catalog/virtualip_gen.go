@@ -61,24 +61,42 @@ func (z FreeVirtualIP) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *VirtualIP) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
-	// string "Service"
-	o = append(o, 0x84, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
-	o = msgp.AppendString(o, z.Service)
-	// string "Number"
-	o = append(o, 0xa6, 0x4e, 0x75, 0x6d, 0x62, 0x65, 0x72)
-	o = msgp.AppendUint32(o, z.Number)
-	// string "Reserved"
-	o = append(o, 0xa8, 0x52, 0x65, 0x73, 0x65, 0x72, 0x76, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Reserved)
-	// string "Manual"
-	o = append(o, 0xa6, 0x4d, 0x61, 0x6e, 0x75, 0x61, 0x6c)
-	if z.Manual == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.Manual)))
-		for za0001 := range z.Manual {
-			o = msgp.AppendString(o, z.Manual[za0001])
+	// check for omitted fields
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
+	_ = zb0001Mask
+	if z.Peer == "" {
+		zb0001Len--
+		zb0001Mask |= 0x2
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "Service"
+		o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+		o = msgp.AppendString(o, z.Service)
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "Peer"
+			o = append(o, 0xa4, 0x50, 0x65, 0x65, 0x72)
+			o = msgp.AppendString(o, z.Peer)
+		}
+		// string "Number"
+		o = append(o, 0xa6, 0x4e, 0x75, 0x6d, 0x62, 0x65, 0x72)
+		o = msgp.AppendUint32(o, z.Number)
+		// string "Reserved"
+		o = append(o, 0xa8, 0x52, 0x65, 0x73, 0x65, 0x72, 0x76, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Reserved)
+		// string "Manual"
+		o = append(o, 0xa6, 0x4d, 0x61, 0x6e, 0x75, 0x61, 0x6c)
+		if z.Manual == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.Manual)))
+			for za0001 := range z.Manual {
+				o = msgp.AppendString(o, z.Manual[za0001])
+			}
 		}
 	}
 	return
@@ -106,6 +124,12 @@ func (z *VirtualIP) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			z.Service, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
 				err = msgp.WrapError(err, "Service")
+				return
+			}
+		case "Peer":
+			z.Peer, bts, err = msgp.ReadStringBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Peer")
 				return
 			}
 		case "Number":
@@ -158,7 +182,7 @@ func (z *VirtualIP) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *VirtualIP) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 7 + msgp.Uint32Size + 9 + msgp.BoolSize + 7 + msgp.ArrayHeaderSize
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 5 + msgp.StringPrefixSize + len(z.Peer) + 7 + msgp.Uint32Size + 9 + msgp.BoolSize + 7 + msgp.ArrayHeaderSize
 	for za0001 := range z.Manual {
 		s += msgp.StringPrefixSize + len(z.Manual[za0001])
 	}

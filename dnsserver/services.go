@@ -207,9 +207,6 @@ func weight(i *Instance) uint16 {
 
 // resolveVirtual answers with a service's mesh virtual IP, regardless of the query type.
 func (t *resolution) resolveVirtual() {
-	if t.name.peer != "" {
-		return // mesh traffic between peers is not supported
-	}
 	result, err := t.Lookup.Virtual(t.ctx, &t.scope, t.name.target)
 	addr, ok := useResult(t, result, err)
 	if ok && addr.IsValid() {

@@ -48,6 +48,8 @@ type ConfigEntries struct {
 type Peering struct {
 	Enabled   bool `config:"enabled" debug:"PeeringEnabled"`                                          // allow peering with other clusters
 	TestAllow bool `config:"test_allow_peer_registrations" debug:"PeeringTestAllowPeerRegistrations"` // for tests: allow registrations on behalf of a peer
+
+	MeshByDefault bool `config:"mesh_by_default"` // new peerings carry mesh traffic, unless `-mesh=false` is given
 }
 
 func defaultMesh() Mesh {

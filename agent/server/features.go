@@ -78,7 +78,7 @@ func releases() raftstore.Releases {
 		{Version: "0.7.1"},
 		{Version: "0.7.2"},
 		{Version: "0.8.0"},
-		{Version: "0.9.0"},
+		{Version: "0.9.0", Explicit: []raftstore.Feature{{Name: peering.MeshFeature, Title: "mesh traffic between peers"}}},
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
 	"lictor/internal/peering"
+	"lictor/internal/peering/peermesh"
 	"lictor/internal/peering/stream"
 	"lictor/internal/quota/manager"
 	"lictor/internal/replicator"
@@ -158,6 +159,8 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, replicator.AcceptMethod, s.origins.Accept)
 	rpc.Handle(r, peering.TokenMethod, s.peering.GenerateToken)
 	rpc.Handle(r, peering.EstablishMethod, s.peering.Establish)
+	rpc.Handle(r, peering.MeshTokenMethod, s.peering.GenerateToken)
+	rpc.Handle(r, peering.MeshEstablishMethod, s.peering.Establish)
 	rpc.Handle(r, peering.DeleteMethod, s.peering.Delete)
 	rpc.Handle(r, preparedquery.CreateMethod, s.query.Create)
 	rpc.Handle(r, preparedquery.UpdateMethod, s.query.Update)
@@ -233,6 +236,7 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, catalog.AddressQuery, s.catalog.AtAddress)
 	view.Handle(v, catalog.PendingMaintenanceQuery, s.catalog.PendingMaintenance)
 	view.Handle(v, catalog.VirtualAddressQuery, s.catalog.VirtualAddress)
+	view.Handle(v, catalog.PeerQuery(catalog.VirtualAddressQuery), s.catalog.VirtualAddress)
 	view.HandleThrottled(v, catalog.UsageQuery, s.catalog.Usage)
 	view.Handle(v, clusterreg.InstanceQuery, s.clusterReg.Instance)
 	view.Handle(v, configentry.GetQuery, s.entry.Get)
@@ -240,6 +244,13 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, configentry.ExportedQuery, s.entry.Exported)
 	view.Handle(v, peering.ListQuery, s.peering.List)
 	view.Handle(v, peering.ExportedQuery, s.peering.Exported)
+	view.Handle(v, peermesh.PeersQuery, peermesh.Peers)
+	view.Handle(v, peermesh.ImportsQuery, peermesh.Imports)
+	view.Handle(v, peermesh.ImportQuery, peermesh.OneImport)
+	view.Handle(v, peermesh.GatewaysQuery, peermesh.Gateways)
+	view.Handle(v, peermesh.ExportsQuery, peermesh.Exports)
+	view.Handle(v, peermesh.CallersQuery, peermesh.Service{Datacenter: s.chain.Datacenter}.Callers)
+	view.Handle(v, peermesh.RoutesQuery, peermesh.ServerRoutes)
 	view.Handle(v, discoverychain.Query, s.chain.Get)
 	view.Handle(v, serviceconfig.Query, serviceconfig.Get)
 	view.Handle(v, configentry.ListIntentionsQuery, s.entry.ListIntentions)

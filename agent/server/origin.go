@@ -7,6 +7,7 @@ import (
 	"lictor/agent/config"
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/peering"
 	"lictor/internal/replicator"
 	"lictor/internal/state"
 	"lictor/raftstore"
@@ -28,7 +29,10 @@ func dataOrigin(tx *state.Tx) *replicator.Origin {
 func (s *services) caRootsWithOrigin(tx *state.Tx, az acl.Authorizer, q *struct{}) (*ca.Roots, uint64, error) {
 	roots, index, err := s.ca.Roots(tx, az, q)
 	if err == nil {
-		roots.Origin = dataOrigin(tx)
+		roots.Origin, roots.PeerMesh = dataOrigin(tx), raftstore.RequiredFeatures.Get(tx, peering.MeshFeature) != nil
+	}
+	if err == nil && roots.PeerMesh {
+		index = max(index, tx.Unwatched().Changed(raftstore.RequiredFeatures.Name()))
 	}
 	return roots, index, err
 }

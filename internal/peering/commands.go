@@ -32,6 +32,7 @@ type Offer struct {
 	ID, Name  string
 	Meta      map[string]string
 	TokenHash []byte
+	Mesh      *bool `msg:"Mesh,omitempty"` // nil keeps the value
 }
 
 // Apply returns the peering's ID.
@@ -46,6 +47,12 @@ func (c *Offer) Apply(tx *state.Tx) (any, error) {
 	if len(c.Meta) > 0 {
 		p.Meta = c.Meta
 	}
+	if c.Mesh != nil && *c.Mesh != p.Mesh {
+		p.Mesh = *c.Mesh
+		if p.State == Active { // the next stream has a full sync
+			p.State, p.Stream = Failing, 0
+		}
+	}
 	s := SecretsOf(tx, p.ID)
 	s.TokenHash = c.TokenHash
 	secrets.Insert(tx, s)
@@ -56,6 +63,11 @@ func (c *Offer) Apply(tx *state.Tx) (any, error) {
 func store(tx *state.Tx, p *Peering) {
 	p.ModifyIndex = tx.Index()
 	Peerings.Insert(tx, p)
+	if !p.Mesh {
+		catalog.DeletePeerMesh(tx, p.Name)
+	} else if catalog.FindPeerMesh(tx, p.Name) == nil {
+		catalog.PutPeerMesh(tx, catalog.PeerMesh{Peer: p.Name})
+	}
 }
 
 // Redeem trades the token for a stream secret that the dialer chose, and revokes the previous one.
@@ -131,6 +143,7 @@ func (c *Delete) Apply(tx *state.Tx) (any, error) {
 
 func purge(tx *state.Tx, p *Peering) {
 	secrets.Delete(tx, &Secrets{ID: p.ID})
+	catalog.DeletePeerMesh(tx, p.Name)
 	for e := range catalog.PeerEntries(tx, p.Name) {
 		catalog.DeletePeerEntry(tx, e)
 	}
@@ -162,6 +175,8 @@ func (c *Terminate) Apply(tx *state.Tx) (any, error) {
 	if len(token) > 0 {
 		p.State = Pending
 		secrets.Insert(tx, &Secrets{ID: c.ID, TokenHash: token})
+	} else {
+		p.Mesh, p.Gateways, p.TokenGateways = false, 0, nil
 	}
 	store(tx, p)
 	return nil, nil
@@ -213,6 +228,9 @@ type Import struct {
 	// Status, if set, replaces the stream status. Addresses, if also set, replace those of the acceptor's servers.
 	Status    *StreamStatus
 	Addresses []string
+
+	Gateways int         `msg:"Gateways,omitempty"` // among Addresses
+	Mesh     *MeshImport `msg:"Mesh,omitempty"`
 }
 
 // Apply refuses a superseded stream.
@@ -229,11 +247,14 @@ func (c *Import) Apply(tx *state.Tx) (any, error) {
 	for _, i := range c.Put {
 		catalog.PutPeerEntry(tx, p.Name, i.entry(p.Remote.Datacenter))
 	}
+	if c.Mesh != nil && p.Mesh {
+		c.Mesh.apply(tx, p.Name)
+	}
 	if c.Status != nil {
 		p = new(*p)
 		p.StreamStatus = *c.Status
 		if p.Dials() && len(c.Addresses) > 0 {
-			p.PeerServerAddresses = c.Addresses
+			p.PeerServerAddresses, p.Gateways = c.Addresses, c.Gateways
 		}
 		Peerings.Insert(tx, p)
 	}

@@ -266,49 +266,84 @@ func (z *Establish) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Import) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
-	// string "ID"
-	o = append(o, 0x86, 0xa2, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ID)
-	// string "Stream"
-	o = append(o, 0xa6, 0x53, 0x74, 0x72, 0x65, 0x61, 0x6d)
-	o = msgp.AppendUint64(o, z.Stream)
-	// string "Put"
-	o = append(o, 0xa3, 0x50, 0x75, 0x74)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Put)))
-	for za0001 := range z.Put {
-		if z.Put[za0001] == nil {
+	// check for omitted fields
+	zb0001Len := uint32(8)
+	var zb0001Mask uint8 /* 8 bits */
+	_ = zb0001Mask
+	if z.Gateways == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	if z.Mesh == nil {
+		zb0001Len--
+		zb0001Mask |= 0x80
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "ID"
+		o = append(o, 0xa2, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ID)
+		// string "Stream"
+		o = append(o, 0xa6, 0x53, 0x74, 0x72, 0x65, 0x61, 0x6d)
+		o = msgp.AppendUint64(o, z.Stream)
+		// string "Put"
+		o = append(o, 0xa3, 0x50, 0x75, 0x74)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Put)))
+		for za0001 := range z.Put {
+			if z.Put[za0001] == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Put[za0001].MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Put", za0001)
+					return
+				}
+			}
+		}
+		// string "Delete"
+		o = append(o, 0xa6, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Delete)))
+		for za0002 := range z.Delete {
+			o = msgp.AppendString(o, z.Delete[za0002])
+		}
+		// string "Status"
+		o = append(o, 0xa6, 0x53, 0x74, 0x61, 0x74, 0x75, 0x73)
+		if z.Status == nil {
 			o = msgp.AppendNil(o)
 		} else {
-			o, err = z.Put[za0001].MarshalMsg(o)
+			o, err = z.Status.MarshalMsg(o)
 			if err != nil {
-				err = msgp.WrapError(err, "Put", za0001)
+				err = msgp.WrapError(err, "Status")
 				return
 			}
 		}
-	}
-	// string "Delete"
-	o = append(o, 0xa6, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Delete)))
-	for za0002 := range z.Delete {
-		o = msgp.AppendString(o, z.Delete[za0002])
-	}
-	// string "Status"
-	o = append(o, 0xa6, 0x53, 0x74, 0x61, 0x74, 0x75, 0x73)
-	if z.Status == nil {
-		o = msgp.AppendNil(o)
-	} else {
-		o, err = z.Status.MarshalMsg(o)
-		if err != nil {
-			err = msgp.WrapError(err, "Status")
-			return
+		// string "Addresses"
+		o = append(o, 0xa9, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Addresses)))
+		for za0003 := range z.Addresses {
+			o = msgp.AppendString(o, z.Addresses[za0003])
 		}
-	}
-	// string "Addresses"
-	o = append(o, 0xa9, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Addresses)))
-	for za0003 := range z.Addresses {
-		o = msgp.AppendString(o, z.Addresses[za0003])
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "Gateways"
+			o = append(o, 0xa8, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79, 0x73)
+			o = msgp.AppendInt(o, z.Gateways)
+		}
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "Mesh"
+			o = append(o, 0xa4, 0x4d, 0x65, 0x73, 0x68)
+			if z.Mesh == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Mesh.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Mesh")
+					return
+				}
+			}
+		}
 	}
 	return
 }
@@ -428,6 +463,29 @@ func (z *Import) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "Gateways":
+			z.Gateways, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Gateways")
+				return
+			}
+		case "Mesh":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Mesh = nil
+			} else {
+				if z.Mesh == nil {
+					z.Mesh = new(MeshImport)
+				}
+				bts, err = z.Mesh.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Mesh")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -463,6 +521,12 @@ func (z *Import) Msgsize() (s int) {
 	s += 10 + msgp.ArrayHeaderSize
 	for za0003 := range z.Addresses {
 		s += msgp.StringPrefixSize + len(z.Addresses[za0003])
+	}
+	s += 9 + msgp.IntSize + 5
+	if z.Mesh == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Mesh.Msgsize()
 	}
 	return
 }
@@ -526,23 +590,45 @@ func (z *Initialize) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Offer) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 4
-	// string "ID"
-	o = append(o, 0x84, 0xa2, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ID)
-	// string "Name"
-	o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.Name)
-	// string "Meta"
-	o = append(o, 0xa4, 0x4d, 0x65, 0x74, 0x61)
-	o = msgp.AppendMapHeader(o, uint32(len(z.Meta)))
-	for za0001, za0002 := range z.Meta {
-		o = msgp.AppendString(o, za0001)
-		o = msgp.AppendString(o, za0002)
+	// check for omitted fields
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
+	_ = zb0001Mask
+	if z.Mesh == nil {
+		zb0001Len--
+		zb0001Mask |= 0x10
 	}
-	// string "TokenHash"
-	o = append(o, 0xa9, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x48, 0x61, 0x73, 0x68)
-	o = msgp.AppendBytes(o, z.TokenHash)
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "ID"
+		o = append(o, 0xa2, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ID)
+		// string "Name"
+		o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.Name)
+		// string "Meta"
+		o = append(o, 0xa4, 0x4d, 0x65, 0x74, 0x61)
+		o = msgp.AppendMapHeader(o, uint32(len(z.Meta)))
+		for za0001, za0002 := range z.Meta {
+			o = msgp.AppendString(o, za0001)
+			o = msgp.AppendString(o, za0002)
+		}
+		// string "TokenHash"
+		o = append(o, 0xa9, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x48, 0x61, 0x73, 0x68)
+		o = msgp.AppendBytes(o, z.TokenHash)
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "Mesh"
+			o = append(o, 0xa4, 0x4d, 0x65, 0x73, 0x68)
+			if z.Mesh == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o = msgp.AppendBool(o, *z.Mesh)
+			}
+		}
+	}
 	return
 }
 
@@ -610,6 +696,23 @@ func (z *Offer) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "TokenHash")
 				return
 			}
+		case "Mesh":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Mesh = nil
+			} else {
+				if z.Mesh == nil {
+					z.Mesh = new(bool)
+				}
+				*z.Mesh, bts, err = msgp.ReadBoolBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Mesh")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -631,7 +734,12 @@ func (z *Offer) Msgsize() (s int) {
 			s += msgp.StringPrefixSize + len(za0001) + msgp.StringPrefixSize + len(za0002)
 		}
 	}
-	s += 10 + msgp.BytesPrefixSize + len(z.TokenHash)
+	s += 10 + msgp.BytesPrefixSize + len(z.TokenHash) + 5
+	if z.Mesh == nil {
+		s += msgp.NilSize
+	} else {
+		s += msgp.BoolSize
+	}
 	return
 }
 

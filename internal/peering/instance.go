@@ -42,16 +42,21 @@ func InstanceOf(e *catalog.Entry) *Instance {
 		Port: s.Port, Ports: append([]catalog.NamedPort(nil), s.Ports...), Weights: s.Weights, EnableTagOverride: s.EnableTagOverride, Locality: s.Locality,
 	}
 	delete(i.Addresses, "consul-virtual") // means another service in the peer's mesh
+	i.Status = OverallStatus(e)
+	return i
+}
+
+// OverallStatus returns the worst status of an entry's checks, or "" if it has none.
+func OverallStatus(e *catalog.Entry) (status string) {
 	for _, c := range e.Checks {
 		if c.Status != catalog.Passing && c.Status != catalog.Warning {
-			i.Status = catalog.Critical
-			break
+			return catalog.Critical
 		}
-		if i.Status != catalog.Warning {
-			i.Status = c.Status
+		if status != catalog.Warning {
+			status = c.Status
 		}
 	}
-	return i
+	return status
 }
 
 func (i *Instance) entry(datacenter string) *catalog.Entry {

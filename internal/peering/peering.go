@@ -40,6 +40,14 @@ type Peering struct {
 	ModifyIndex           uint64
 	// Stream is the Raft index at which the current stream connected, or 0. It fences off the writes of earlier streams.
 	Stream uint64 `json:"-"`
+
+	// The remaining fields belong to MeshFeature.
+	Mesh     bool `json:",omitempty" msg:"Mesh,omitempty"` // this cluster has turned mesh traffic on
+	PeerMesh bool `json:",omitempty" msg:"-"`              // so has the peer; computed on read
+	// Gateways is how many of PeerServerAddresses, from the first, are those of mesh gateways.
+	Gateways int `json:"-" msg:"Gateways,omitempty"`
+	// TokenGateways are the gateways in the token. They remain, in case one has returned to its address or name.
+	TokenGateways []string `json:"-" msg:"TokenGateways,omitempty"`
 }
 
 // StreamStatus describes the replication stream.

@@ -213,72 +213,111 @@ func (z Identity) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *Peering) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 14
-	// string "ID"
-	o = append(o, 0x8e, 0xa2, 0x49, 0x44)
-	o = msgp.AppendString(o, z.ID)
-	// string "Name"
-	o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.Name)
-	// string "State"
-	o = append(o, 0xa5, 0x53, 0x74, 0x61, 0x74, 0x65)
-	o = msgp.AppendString(o, z.State)
-	// string "Meta"
-	o = append(o, 0xa4, 0x4d, 0x65, 0x74, 0x61)
-	o = msgp.AppendMapHeader(o, uint32(len(z.Meta)))
-	for za0001, za0002 := range z.Meta {
-		o = msgp.AppendString(o, za0001)
-		o = msgp.AppendString(o, za0002)
+	// check for omitted fields
+	zb0001Len := uint32(17)
+	var zb0001Mask uint32 /* 17 bits */
+	_ = zb0001Mask
+	if z.Mesh == false {
+		zb0001Len--
+		zb0001Mask |= 0x4000
 	}
-	// string "PeerID"
-	o = append(o, 0xa6, 0x50, 0x65, 0x65, 0x72, 0x49, 0x44)
-	o = msgp.AppendString(o, z.PeerID)
-	// string "PeerCAPems"
-	o = append(o, 0xaa, 0x50, 0x65, 0x65, 0x72, 0x43, 0x41, 0x50, 0x65, 0x6d, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.PeerCAPems)))
-	for za0003 := range z.PeerCAPems {
-		o = msgp.AppendString(o, z.PeerCAPems[za0003])
+	if z.Gateways == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x8000
 	}
-	// string "PeerServerName"
-	o = append(o, 0xae, 0x50, 0x65, 0x65, 0x72, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.PeerServerName)
-	// string "PeerServerAddresses"
-	o = append(o, 0xb3, 0x50, 0x65, 0x65, 0x72, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.PeerServerAddresses)))
-	for za0004 := range z.PeerServerAddresses {
-		o = msgp.AppendString(o, z.PeerServerAddresses[za0004])
+	if z.TokenGateways == nil {
+		zb0001Len--
+		zb0001Mask |= 0x10000
 	}
-	// string "ManualServerAddresses"
-	o = append(o, 0xb5, 0x4d, 0x61, 0x6e, 0x75, 0x61, 0x6c, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.ManualServerAddresses)))
-	for za0005 := range z.ManualServerAddresses {
-		o = msgp.AppendString(o, z.ManualServerAddresses[za0005])
+	// variable map header, size zb0001Len
+	o = msgp.AppendMapHeader(o, zb0001Len)
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "ID"
+		o = append(o, 0xa2, 0x49, 0x44)
+		o = msgp.AppendString(o, z.ID)
+		// string "Name"
+		o = append(o, 0xa4, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.Name)
+		// string "State"
+		o = append(o, 0xa5, 0x53, 0x74, 0x61, 0x74, 0x65)
+		o = msgp.AppendString(o, z.State)
+		// string "Meta"
+		o = append(o, 0xa4, 0x4d, 0x65, 0x74, 0x61)
+		o = msgp.AppendMapHeader(o, uint32(len(z.Meta)))
+		for za0001, za0002 := range z.Meta {
+			o = msgp.AppendString(o, za0001)
+			o = msgp.AppendString(o, za0002)
+		}
+		// string "PeerID"
+		o = append(o, 0xa6, 0x50, 0x65, 0x65, 0x72, 0x49, 0x44)
+		o = msgp.AppendString(o, z.PeerID)
+		// string "PeerCAPems"
+		o = append(o, 0xaa, 0x50, 0x65, 0x65, 0x72, 0x43, 0x41, 0x50, 0x65, 0x6d, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.PeerCAPems)))
+		for za0003 := range z.PeerCAPems {
+			o = msgp.AppendString(o, z.PeerCAPems[za0003])
+		}
+		// string "PeerServerName"
+		o = append(o, 0xae, 0x50, 0x65, 0x65, 0x72, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.PeerServerName)
+		// string "PeerServerAddresses"
+		o = append(o, 0xb3, 0x50, 0x65, 0x65, 0x72, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.PeerServerAddresses)))
+		for za0004 := range z.PeerServerAddresses {
+			o = msgp.AppendString(o, z.PeerServerAddresses[za0004])
+		}
+		// string "ManualServerAddresses"
+		o = append(o, 0xb5, 0x4d, 0x61, 0x6e, 0x75, 0x61, 0x6c, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.ManualServerAddresses)))
+		for za0005 := range z.ManualServerAddresses {
+			o = msgp.AppendString(o, z.ManualServerAddresses[za0005])
+		}
+		// string "Remote"
+		o = append(o, 0xa6, 0x52, 0x65, 0x6d, 0x6f, 0x74, 0x65)
+		// map header, size 2
+		// string "Partition"
+		o = append(o, 0x82, 0xa9, 0x50, 0x61, 0x72, 0x74, 0x69, 0x74, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Remote.Partition)
+		// string "Datacenter"
+		o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Remote.Datacenter)
+		// string "StreamStatus"
+		o = append(o, 0xac, 0x53, 0x74, 0x72, 0x65, 0x61, 0x6d, 0x53, 0x74, 0x61, 0x74, 0x75, 0x73)
+		o, err = z.StreamStatus.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "StreamStatus")
+			return
+		}
+		// string "CreateIndex"
+		o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.CreateIndex)
+		// string "ModifyIndex"
+		o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.ModifyIndex)
+		// string "Stream"
+		o = append(o, 0xa6, 0x53, 0x74, 0x72, 0x65, 0x61, 0x6d)
+		o = msgp.AppendUint64(o, z.Stream)
+		if (zb0001Mask & 0x4000) == 0 { // if not omitted
+			// string "Mesh"
+			o = append(o, 0xa4, 0x4d, 0x65, 0x73, 0x68)
+			o = msgp.AppendBool(o, z.Mesh)
+		}
+		if (zb0001Mask & 0x8000) == 0 { // if not omitted
+			// string "Gateways"
+			o = append(o, 0xa8, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79, 0x73)
+			o = msgp.AppendInt(o, z.Gateways)
+		}
+		if (zb0001Mask & 0x10000) == 0 { // if not omitted
+			// string "TokenGateways"
+			o = append(o, 0xad, 0x54, 0x6f, 0x6b, 0x65, 0x6e, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79, 0x73)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.TokenGateways)))
+			for za0006 := range z.TokenGateways {
+				o = msgp.AppendString(o, z.TokenGateways[za0006])
+			}
+		}
 	}
-	// string "Remote"
-	o = append(o, 0xa6, 0x52, 0x65, 0x6d, 0x6f, 0x74, 0x65)
-	// map header, size 2
-	// string "Partition"
-	o = append(o, 0x82, 0xa9, 0x50, 0x61, 0x72, 0x74, 0x69, 0x74, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Remote.Partition)
-	// string "Datacenter"
-	o = append(o, 0xaa, 0x44, 0x61, 0x74, 0x61, 0x63, 0x65, 0x6e, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Remote.Datacenter)
-	// string "StreamStatus"
-	o = append(o, 0xac, 0x53, 0x74, 0x72, 0x65, 0x61, 0x6d, 0x53, 0x74, 0x61, 0x74, 0x75, 0x73)
-	o, err = z.StreamStatus.MarshalMsg(o)
-	if err != nil {
-		err = msgp.WrapError(err, "StreamStatus")
-		return
-	}
-	// string "CreateIndex"
-	o = append(o, 0xab, 0x43, 0x72, 0x65, 0x61, 0x74, 0x65, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.CreateIndex)
-	// string "ModifyIndex"
-	o = append(o, 0xab, 0x4d, 0x6f, 0x64, 0x69, 0x66, 0x79, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.ModifyIndex)
-	// string "Stream"
-	o = append(o, 0xa6, 0x53, 0x74, 0x72, 0x65, 0x61, 0x6d)
-	o = msgp.AppendUint64(o, z.Stream)
 	return
 }
 
@@ -474,6 +513,37 @@ func (z *Peering) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Stream")
 				return
 			}
+		case "Mesh":
+			z.Mesh, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Mesh")
+				return
+			}
+		case "Gateways":
+			z.Gateways, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Gateways")
+				return
+			}
+		case "TokenGateways":
+			var zb0007 uint32
+			zb0007, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "TokenGateways")
+				return
+			}
+			if cap(z.TokenGateways) >= int(zb0007) {
+				z.TokenGateways = (z.TokenGateways)[:zb0007]
+			} else {
+				z.TokenGateways = make([]string, zb0007)
+			}
+			for za0006 := range z.TokenGateways {
+				z.TokenGateways[za0006], bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "TokenGateways", za0006)
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -488,7 +558,7 @@ func (z *Peering) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Peering) Msgsize() (s int) {
-	s = 1 + 3 + msgp.StringPrefixSize + len(z.ID) + 5 + msgp.StringPrefixSize + len(z.Name) + 6 + msgp.StringPrefixSize + len(z.State) + 5 + msgp.MapHeaderSize
+	s = 3 + 3 + msgp.StringPrefixSize + len(z.ID) + 5 + msgp.StringPrefixSize + len(z.Name) + 6 + msgp.StringPrefixSize + len(z.State) + 5 + msgp.MapHeaderSize
 	if z.Meta != nil {
 		for za0001, za0002 := range z.Meta {
 			_ = za0002
@@ -507,7 +577,10 @@ func (z *Peering) Msgsize() (s int) {
 	for za0005 := range z.ManualServerAddresses {
 		s += msgp.StringPrefixSize + len(z.ManualServerAddresses[za0005])
 	}
-	s += 7 + 1 + 10 + msgp.StringPrefixSize + len(z.Remote.Partition) + 11 + msgp.StringPrefixSize + len(z.Remote.Datacenter) + 13 + z.StreamStatus.Msgsize() + 12 + msgp.Uint64Size + 12 + msgp.Uint64Size + 7 + msgp.Uint64Size
+	s += 7 + 1 + 10 + msgp.StringPrefixSize + len(z.Remote.Partition) + 11 + msgp.StringPrefixSize + len(z.Remote.Datacenter) + 13 + z.StreamStatus.Msgsize() + 12 + msgp.Uint64Size + 12 + msgp.Uint64Size + 7 + msgp.Uint64Size + 5 + msgp.BoolSize + 9 + msgp.IntSize + 14 + msgp.ArrayHeaderSize
+	for za0006 := range z.TokenGateways {
+		s += msgp.StringPrefixSize + len(z.TokenGateways[za0006])
+	}
 	return
 }
 

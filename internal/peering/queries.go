@@ -33,6 +33,10 @@ func (s *Service) List(tx *state.Tx, az acl.Authorizer, _ *struct{}) (configentr
 			}
 			p.StreamStatus.ExportedServices, index = names, max(index, at)
 		}
+		if m := catalog.FindPeerMesh(tx.Unwatched(), p.Name); m != nil {
+			_, at := catalog.PeerMeshes(tx)
+			p.PeerMesh, index = m.Trust != nil, max(index, at)
+		}
 		all = append(all, p)
 	}
 	text, err := json.Marshal(all)

@@ -24,7 +24,10 @@ import (
 var (
 	TokenMethod     = rpc.Method[Request, string]{Name: "Peering.GenerateToken", Feature: "managing peerings through a Lictor agent"}
 	EstablishMethod = rpc.Method[Request, struct{}]{Name: "Peering.Establish", Feature: "managing peerings through a Lictor agent"}
-	DeleteMethod    = rpc.Method[string, struct{}]{Name: "Peering.Delete", Feature: "managing peerings through a Lictor agent"}
+	// A request with Mesh = true uses these, because an older server would ignore that field.
+	MeshTokenMethod     = rpc.Method[Request, string]{Name: "Peering.GenerateMeshToken", Feature: "mesh traffic between peers"}
+	MeshEstablishMethod = rpc.Method[Request, struct{}]{Name: "Peering.EstablishMesh", Feature: "mesh traffic between peers"}
+	DeleteMethod        = rpc.Method[string, struct{}]{Name: "Peering.Delete", Feature: "managing peerings through a Lictor agent"}
 )
 
 // A Request generates or redeems a token.
@@ -33,7 +36,12 @@ type Request struct {
 	Meta                    map[string]string `msg:"Meta,allownil"`
 	ServerExternalAddresses []string          `msg:"ServerExternalAddresses,allownil"` // for TokenMethod
 	PeeringToken            string            // for EstablishMethod
+	// Mesh turns mesh traffic on or off. Without it, a peering keeps its value, and a new one gets peering.mesh_by_default.
+	Mesh *bool `json:",omitempty" msg:"Mesh,omitempty"`
 }
+
+// TurnsMeshOn reports whether the request has Mesh = true.
+func (r *Request) TurnsMeshOn() bool { return r.Mesh != nil && *r.Mesh }
 
 const nameCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-"
 
@@ -67,6 +75,8 @@ type Dialer interface {
 type Service struct {
 	Log            state.Log
 	Enabled        bool // peering.enabled
+	MeshEnabled    bool // connect.enabled
+	MeshByDefault  bool // peering.mesh_by_default
 	Datacenter     string
 	Addresses      func() []string // gRPC TLS addresses of this cluster's servers
 	RequireFeature func(ctx context.Context, name string) error
@@ -99,6 +109,27 @@ func (s *Service) identity(ctx context.Context) (*Identity, error) {
 	return stored.(*Identity), nil
 }
 
+// meshFor decides whether a peering will carry mesh traffic, and enables the server feature if so. was is its value until now.
+func (s *Service) meshFor(ctx context.Context, r *Request) (mesh, was bool, err error) {
+	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
+		return false, false, err
+	}
+	mesh = s.MeshByDefault
+	if old := Peerings.Get(s.Log.DB().ReadUnwatched(), r.PeerName); old != nil && old.State != Terminated {
+		mesh, was = old.Mesh, old.Mesh
+	}
+	if r.Mesh != nil {
+		mesh = *r.Mesh
+	}
+	switch {
+	case mesh && !s.MeshEnabled:
+		err = rpc.Errorf(rpc.Invalid, "mesh traffic between peers needs connect.enabled on the servers: set it, or pass -mesh=false")
+	case mesh:
+		err = s.RequireFeature(ctx, MeshFeature)
+	}
+	return mesh, was, err
+}
+
 // GenerateToken serves TokenMethod.
 func (s *Service) GenerateToken(ctx context.Context, az acl.Authorizer, r *Request) (string, error) {
 	if err := cmp.Or(s.authorize(az, acl.Write), r.validate()); err != nil {
@@ -108,11 +139,20 @@ func (s *Service) GenerateToken(ctx context.Context, az acl.Authorizer, r *Reque
 	if len(t.ServerAddresses) == 0 {
 		return "", errors.New("no server accepts peering connections: set ports.grpc_tls on the servers")
 	}
+	mesh, was, err := s.meshFor(ctx, r)
+	if err != nil {
+		return "", err
+	}
 	identity, err := s.identity(ctx)
 	if err != nil {
 		return "", err
 	}
-	id, err := s.Log.Apply(ctx, &Offer{ID: uuid.NewString(), Name: r.PeerName, Meta: r.Meta, TokenHash: Hash(t.EstablishmentSecret)})
+	offer := &Offer{ID: uuid.NewString(), Name: r.PeerName, Meta: r.Meta, TokenHash: Hash(t.EstablishmentSecret)}
+	if mesh != was {
+		offer.Mesh = &mesh
+	}
+	t.ServerAddresses, t.Gateways = Advertise(s.Log.DB().ReadUnwatched(), mesh, t.ServerAddresses)
+	id, err := s.Log.Apply(ctx, offer)
 	if err != nil {
 		return "", err
 	}
@@ -142,6 +182,9 @@ func (s *Service) Establish(ctx context.Context, az acl.Authorizer, r *Request) 
 	if _, err := state.Read(ctx, s.Log, state.ReadOptions{}, c.check); err != nil {
 		return none, err
 	}
+	if err := s.setMesh(ctx, r, t, &c.Peering); err != nil {
+		return none, err
+	}
 	if err := s.Dialer.Redeem(ctx, &c.Peering, t.EstablishmentSecret, c.StreamSecret); err != nil {
 		return none, err
 	}
@@ -149,6 +192,17 @@ func (s *Service) Establish(ctx context.Context, az acl.Authorizer, r *Request) 
 		return none, rpc.Errorf(rpc.Internal, "failed to store the peering after redeeming the token; generate a new token: %v", err)
 	}
 	return none, nil
+}
+
+func (s *Service) setMesh(ctx context.Context, r *Request, t *token, p *Peering) (err error) {
+	if p.Mesh, _, err = s.meshFor(ctx, r); err != nil || !p.Mesh {
+		return err
+	}
+	if !serverNamePattern.MatchString(t.ServerName) { // gateways route by it
+		return rpc.Errorf(rpc.Invalid, "peering token has the invalid server name %.128q", t.ServerName)
+	}
+	p.Gateways, p.TokenGateways = t.Gateways, t.ServerAddresses[:t.Gateways]
+	return nil
 }
 
 // Delete serves DeleteMethod.

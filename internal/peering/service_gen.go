@@ -9,37 +9,59 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *Request) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 5
-	// string "PeerName"
-	o = append(o, 0x85, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
-	o = msgp.AppendString(o, z.PeerName)
-	// string "Partition"
-	o = append(o, 0xa9, 0x50, 0x61, 0x72, 0x74, 0x69, 0x74, 0x69, 0x6f, 0x6e)
-	o = msgp.AppendString(o, z.Partition)
-	// string "Meta"
-	o = append(o, 0xa4, 0x4d, 0x65, 0x74, 0x61)
-	if z.Meta == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendMapHeader(o, uint32(len(z.Meta)))
-		for za0001, za0002 := range z.Meta {
-			o = msgp.AppendString(o, za0001)
-			o = msgp.AppendString(o, za0002)
+	// check for omitted fields
+	zb0001Len := uint32(6)
+	var zb0001Mask uint8 /* 6 bits */
+	_ = zb0001Mask
+	if z.Mesh == nil {
+		zb0001Len--
+		zb0001Mask |= 0x20
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "PeerName"
+		o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4e, 0x61, 0x6d, 0x65)
+		o = msgp.AppendString(o, z.PeerName)
+		// string "Partition"
+		o = append(o, 0xa9, 0x50, 0x61, 0x72, 0x74, 0x69, 0x74, 0x69, 0x6f, 0x6e)
+		o = msgp.AppendString(o, z.Partition)
+		// string "Meta"
+		o = append(o, 0xa4, 0x4d, 0x65, 0x74, 0x61)
+		if z.Meta == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendMapHeader(o, uint32(len(z.Meta)))
+			for za0001, za0002 := range z.Meta {
+				o = msgp.AppendString(o, za0001)
+				o = msgp.AppendString(o, za0002)
+			}
+		}
+		// string "ServerExternalAddresses"
+		o = append(o, 0xb7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x45, 0x78, 0x74, 0x65, 0x72, 0x6e, 0x61, 0x6c, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		if z.ServerExternalAddresses == nil { // allownil: if nil
+			o = msgp.AppendNil(o)
+		} else {
+			o = msgp.AppendArrayHeader(o, uint32(len(z.ServerExternalAddresses)))
+			for za0003 := range z.ServerExternalAddresses {
+				o = msgp.AppendString(o, z.ServerExternalAddresses[za0003])
+			}
+		}
+		// string "PeeringToken"
+		o = append(o, 0xac, 0x50, 0x65, 0x65, 0x72, 0x69, 0x6e, 0x67, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
+		o = msgp.AppendString(o, z.PeeringToken)
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "Mesh"
+			o = append(o, 0xa4, 0x4d, 0x65, 0x73, 0x68)
+			if z.Mesh == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o = msgp.AppendBool(o, *z.Mesh)
+			}
 		}
 	}
-	// string "ServerExternalAddresses"
-	o = append(o, 0xb7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x45, 0x78, 0x74, 0x65, 0x72, 0x6e, 0x61, 0x6c, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	if z.ServerExternalAddresses == nil { // allownil: if nil
-		o = msgp.AppendNil(o)
-	} else {
-		o = msgp.AppendArrayHeader(o, uint32(len(z.ServerExternalAddresses)))
-		for za0003 := range z.ServerExternalAddresses {
-			o = msgp.AppendString(o, z.ServerExternalAddresses[za0003])
-		}
-	}
-	// string "PeeringToken"
-	o = append(o, 0xac, 0x50, 0x65, 0x65, 0x72, 0x69, 0x6e, 0x67, 0x54, 0x6f, 0x6b, 0x65, 0x6e)
-	o = msgp.AppendString(o, z.PeeringToken)
 	return
 }
 
@@ -136,6 +158,23 @@ func (z *Request) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "PeeringToken")
 				return
 			}
+		case "Mesh":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Mesh = nil
+			} else {
+				if z.Mesh == nil {
+					z.Mesh = new(bool)
+				}
+				*z.Mesh, bts, err = msgp.ReadBoolBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Mesh")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -161,6 +200,11 @@ func (z *Request) Msgsize() (s int) {
 	for za0003 := range z.ServerExternalAddresses {
 		s += msgp.StringPrefixSize + len(z.ServerExternalAddresses[za0003])
 	}
-	s += 13 + msgp.StringPrefixSize + len(z.PeeringToken)
+	s += 13 + msgp.StringPrefixSize + len(z.PeeringToken) + 5
+	if z.Mesh == nil {
+		s += msgp.NilSize
+	} else {
+		s += msgp.BoolSize
+	}
 	return
 }

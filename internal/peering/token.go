@@ -32,6 +32,7 @@ type token struct {
 	CA                    []string
 	ManualServerAddresses []string
 	ServerAddresses       []string
+	Gateways              int `json:",omitempty"` // how many of ServerAddresses, from the first, are those of mesh gateways
 	ServerName            string
 	PeerID                string
 	EstablishmentSecret   string
@@ -63,6 +64,8 @@ func decodeToken(text string) (*token, error) {
 		return nil, fmt.Errorf("peering token needs protocol %.64q: upgrade this cluster", t.Protocol)
 	case t.PeerID == "" || t.ServerName == "" || t.EstablishmentSecret == "" || len(t.CA) != 1:
 		return nil, errors.New("peering token needs a peer ID, a server name, a secret and one CA certificate")
+	case t.Gateways < 0 || t.Gateways > len(t.ServerAddresses):
+		return nil, errors.New("peering token has more gateways than addresses")
 	}
 	return t, cmp.Or(ValidateRemote(t.Remote.Datacenter, t.CA[0]), ValidateAddresses(t.ServerAddresses), ValidateAddresses(t.ManualServerAddresses))
 }

@@ -101,6 +101,7 @@ var commands = []raftstore.Command{
 	command[manager.Delete](87, "quota"),
 	command[ca.RecordRootUse](103, "ca"),
 	command[ca.RemoveRoots](104, "ca"),
+	command[peering.SetRoute](111, "peering"),
 	command[enrollment.Change](105, "enrollment"),
 }
 

@@ -71,5 +71,6 @@ func Tables() []state.AnyTable {
 		[]state.AnyTable{quota.Table},
 		[]state.AnyTable{raftstore.RequiredReleases},
 		enrollment.Tables(),
+		peering.MeshTables(),
 	)
 }

@@ -34,6 +34,11 @@ type Subject struct {
 
 const meshGatewayPath = "/gateway/mesh/dc/"
 
+// MeshGatewayID returns the SPIFFE ID of a datacenter's mesh gateways.
+func MeshGatewayID(domain, datacenter string) *url.URL {
+	return &url.URL{Scheme: "spiffe", Host: domain, Path: meshGatewayPath + datacenter}
+}
+
 // SubjectOf classifies a SPIFFE ID without validating its trust domain or datacenter.
 func SubjectOf(id *url.URL) Subject {
 	if rest, ok := strings.CutPrefix(id.Path, agentPath); ok {
@@ -94,9 +99,7 @@ func (s *Signer) authorizeID(az acl.Authorizer, requested *url.URL) (func(domain
 		id := func(domain string) *url.URL { return AgentID(domain, s.Datacenter, subject.Node) }
 		return id, acl.Require(az, acl.Node, subject.Node, acl.Write)
 	case subject.MeshGateway:
-		id := func(domain string) *url.URL {
-			return &url.URL{Scheme: "spiffe", Host: domain, Path: meshGatewayPath + s.Datacenter}
-		}
+		id := func(domain string) *url.URL { return MeshGatewayID(domain, s.Datacenter) }
 		return id, acl.Require(az, acl.Mesh, "", acl.Write)
 	}
 	return nil, rpc.Errorf(rpc.Invalid, "CSR must be for a service, client agent or mesh gateway, but is for %q", requested)

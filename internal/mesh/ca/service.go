@@ -24,6 +24,8 @@ type Roots struct {
 	Roots        []*Root `msg:"Roots,allownil"`
 
 	Origin *replicator.Origin `json:"-" msg:"Origin,omitempty"` // for secondary datacenters
+	// PeerMesh means that the cluster has used mesh traffic between peers. Until then, proxies need no query about that.
+	PeerMesh bool `json:"-" msg:"PeerMesh,omitempty"`
 }
 
 // csrDomain returns the trust domain to expect in a CSR that names host. A former one is accepted, because the agent's cached

@@ -12,12 +12,16 @@ import (
 func (z *Roots) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(4)
-	var zb0001Mask uint8 /* 4 bits */
+	zb0001Len := uint32(5)
+	var zb0001Mask uint8 /* 5 bits */
 	_ = zb0001Mask
 	if z.Origin == nil {
 		zb0001Len--
 		zb0001Mask |= 0x8
+	}
+	if z.PeerMesh == false {
+		zb0001Len--
+		zb0001Mask |= 0x10
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -60,6 +64,11 @@ func (z *Roots) MarshalMsg(b []byte) (o []byte, err error) {
 					return
 				}
 			}
+		}
+		if (zb0001Mask & 0x10) == 0 { // if not omitted
+			// string "PeerMesh"
+			o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4d, 0x65, 0x73, 0x68)
+			o = msgp.AppendBool(o, z.PeerMesh)
 		}
 	}
 	return
@@ -147,6 +156,12 @@ func (z *Roots) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "PeerMesh":
+			z.PeerMesh, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "PeerMesh")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -175,5 +190,6 @@ func (z *Roots) Msgsize() (s int) {
 	} else {
 		s += z.Origin.Msgsize()
 	}
+	s += 9 + msgp.BoolSize
 	return
 }

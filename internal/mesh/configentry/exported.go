@@ -101,3 +101,20 @@ func ExportedTo(tx *state.Tx, peer string) (names []string, index uint64, err er
 	}
 	return names, index, err
 }
+
+// ConsumersOf lists the peers to which a service is exported, by name or by the wildcard, whether or not they or it exist.
+func (l *Lookup) ConsumersOf(service string) (peers []string) {
+	for _, s := range OrZero(content[Exports](&l.entries, ExportedServices, defaultName)).Services {
+		for _, c := range s.Consumers {
+			if (s.Name == wildcard || strings.EqualFold(s.Name, service)) && c.Peer != "" && !strings.EqualFold(service, "consul") {
+				peers = append(peers, c.Peer)
+			}
+		}
+	}
+	return peers
+}
+
+// PeersThroughGateways reports whether the mesh entry sets PeerThroughMeshGateways.
+func (l *Lookup) PeersThroughGateways() bool {
+	return OrZero(OrZero(content[MeshSettings](&l.entries, Mesh, Mesh)).Peering).PeerThroughMeshGateways
+}

@@ -37,10 +37,6 @@ func warnings(name string, c Content) (w errorList) {
 		if b := c.LoadBalancer; b != nil && slices.ContainsFunc(b.HashPolicies, func(h HashPolicy) bool { return !h.SourceIP && h.Field == "" }) {
 			w.addf("a hash policy sets neither Field nor SourceIP")
 		}
-	case *MeshSettings:
-		if OrZero(c.Peering).PeerThroughMeshGateways {
-			w.addf("PeerThroughMeshGateways is not supported: servers connect to peers directly")
-		}
 	case *Provider:
 		return c.JSONWebKeySet.warnings()
 	}

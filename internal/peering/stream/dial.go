@@ -10,6 +10,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/google/uuid"
+
 	"lictor/internal/foundation/retry"
 	"lictor/internal/peering"
 	"lictor/internal/rpc"
@@ -20,11 +22,14 @@ const (
 	maxBackoff    = 8 * time.Second
 	redeemTimeout = 15 * time.Second
 	notifyTimeout = 10 * time.Minute
+	// gatewayHeadStart covers a gateway that lacks its route yet, or an election. Each address behind a firewall would cost handshakeTimeout.
+	gatewayHeadStart = 4 * time.Second
 )
 
 var (
-	errDenied  = errors.New("the peer refused the stream secret: establish the peering again with a new token")
-	errDeleted = errors.New("the peer has deleted the peering")
+	errDenied    = errors.New("the peer refused the stream secret: establish the peering again with a new token")
+	errNotLeader = errors.New("server is not the leader")
+	errDeleted   = errors.New("the peer has deleted the peering")
 )
 
 func refused(err error) bool { return errors.Is(err, errDenied) || errors.Is(err, errDeleted) }
@@ -53,9 +58,16 @@ func (m *Manager) NotifyDeleted(p *peering.Peering, streamSecret string) {
 func (m *Manager) request(ctx context.Context, p *peering.Peering, h *hello, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if peering.DialsThroughGateways(m.read(), p) {
+		route := &peering.Route{ID: uuid.NewString(), Peer: p.Name, ServerName: p.PeerServerName, Addresses: p.GatewayTargets()}
+		if _, err := m.Log.Apply(ctx, &peering.SetRoute{Route: *route}); err != nil {
+			return err
+		}
+		defer m.dropRoute(context.WithoutCancel(ctx), route.ID)
+	}
 	backoff := retry.Backoff{Min: minBackoff, Max: timeout / 30}
-	for {
-		conn, err := m.dialLeader(ctx, p, h)
+	for start := time.Now(); ; {
+		conn, err := m.dialLeader(ctx, p, h, m.dialGroups(p, start))
 		if err == nil {
 			conn.Close()
 		}
@@ -65,10 +77,29 @@ func (m *Manager) request(ctx context.Context, p *peering.Peering, h *hello, tim
 	}
 }
 
+// dropRoute removes a route that gateways needed for a request. If that fails, the next leader does it.
+func (m *Manager) dropRoute(ctx context.Context, id string) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	if _, err := m.Log.Apply(ctx, &peering.SetRoute{Route: peering.Route{ID: id}}); err != nil {
+		m.Logger.Debug("failed to remove the gateways' route to a peer", "error", err)
+	}
+}
+
+// dialGroups returns only the preferred group until gatewayHeadStart has passed since start.
+func (m *Manager) dialGroups(p *peering.Peering, start time.Time) []peering.DialGroup {
+	groups := peering.DialGroups(m.read(), p)
+	if time.Since(start) < gatewayHeadStart {
+		return groups[:min(1, len(groups))]
+	}
+	return groups
+}
+
 // dialLoop maintains a stream for as long as the peering has this secret.
 func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret string) {
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
 	var logged time.Time
+	since := time.Now() // without a stream
 	for delay := time.Duration(0); retry.Sleep(ctx, delay) == nil; delay = backoff.Next() {
 		tx := m.read()
 		if p = peering.Find(tx, p.ID); p == nil || peering.SecretsOf(tx, p.ID).StreamSecret != secret {
@@ -78,10 +109,11 @@ func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret strin
 		if identity := peering.FindIdentity(tx); identity != nil {
 			h.Certificate = identity.Certificate
 		}
-		conn, err := m.dialLeader(ctx, p, h)
+		conn, err := m.dialLeader(ctx, p, h, m.dialGroups(p, since))
 		switch start := time.Now(); {
 		case err == nil:
 			m.replicate(ctx, conn, &peering.Connect{ID: p.ID, StreamHash: peering.Hash(secret)})
+			since = time.Now()
 			if time.Since(start) > maxBackoff || p.State == peering.Establishing {
 				backoff.Reset()
 			}
@@ -98,23 +130,24 @@ func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret strin
 	}
 }
 
-// dialLeader tries the peer's servers in random order until one accepts or refuses the hello.
-func (m *Manager) dialLeader(ctx context.Context, p *peering.Peering, h *hello) (net.Conn, error) {
+// dialLeader tries each group of addresses until a server accepts or refuses the hello. Within a group, the order is random.
+func (m *Manager) dialLeader(ctx context.Context, p *peering.Peering, h *hello, groups []peering.DialGroup) (net.Conn, error) {
 	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: p.PeerServerName, MinVersion: tls.VersionTLS13, NextProtos: []string{peering.Protocol}}
 	for _, certificate := range p.PeerCAPems {
 		config.RootCAs.AppendCertsFromPEM([]byte(certificate))
 	}
-	addresses := p.ManualServerAddresses
-	if len(addresses) == 0 {
-		addresses = p.PeerServerAddresses
-	}
 	failures := errors.New("no server accepted the connection")
-	for _, i := range rand.Perm(len(addresses)) {
-		conn, err := m.dialServer(ctx, addresses[i], config, h)
-		if err == nil || refused(err) {
-			return conn, err
+	for _, group := range groups {
+		for _, i := range rand.Perm(len(group.Addresses)) {
+			conn, err := m.dialServer(ctx, group.Addresses[i], config, h)
+			for tries := 1; tries < group.Tries && errors.Is(err, errNotLeader); tries++ {
+				conn, err = m.dialServer(ctx, group.Addresses[i], config, h)
+			}
+			if err == nil || refused(err) {
+				return conn, err
+			}
+			failures = fmt.Errorf("%w; %s: %w", failures, group.Addresses[i], err)
 		}
-		failures = fmt.Errorf("%w; %s: %w", failures, addresses[i], err)
 	}
 	return nil, failures
 }
@@ -142,7 +175,7 @@ func (m *Manager) dialServer(ctx context.Context, address string, config *tls.Co
 	case reply == deleted:
 		err = errDeleted
 	default:
-		err = errors.New("server is not the leader")
+		err = errNotLeader
 	}
 	raw.Close()
 	return nil, err

@@ -32,6 +32,7 @@ type exporter struct {
 	*session
 	names   []string
 	feeds   map[string]*feed // by lower-case name; nil before the first round
+	mesh    meshExport
 	pending update
 	size    int // of pending; positive if there is something to send
 }
@@ -46,7 +47,7 @@ func (s *session) export(ctx context.Context) error {
 		if err := retry.Sleep(ctx, exportPause+min(10*time.Since(start), time.Second)); err != nil {
 			return err
 		}
-		if err := tx.Watch().Wait(ctx); err != nil {
+		if err := e.awaitChange(ctx, tx.Watch()); err != nil {
 			return err
 		}
 	}
@@ -71,6 +72,11 @@ func (e *exporter) round(tx *state.Tx) error {
 	for _, name := range names {
 		name = strings.ToLower(name)
 		if feeds[name], err = e.refresh(each, name); err != nil {
+			return err
+		}
+	}
+	if e.peer.Mesh {
+		if err := e.meshRound(tx, names); err != nil {
 			return err
 		}
 	}

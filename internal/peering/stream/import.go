@@ -2,6 +2,7 @@ package stream
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -35,6 +36,8 @@ type importer struct {
 	bytes     int                    // sum of the sizes in rows
 	status    peering.StreamStatus
 	addresses []string
+	gateways  int // among addresses
+	mesh      meshImporter
 	statusDue time.Time
 }
 
@@ -45,7 +48,8 @@ type importedRow struct {
 }
 
 func newImporter(log state.Log, p *peering.Peering) *importer {
-	in := &importer{log: log, peer: p, rows: map[string]importedRow{}, status: p.StreamStatus, addresses: p.PeerServerAddresses}
+	in := &importer{log: log, peer: p, rows: map[string]importedRow{}, status: p.StreamStatus, addresses: p.PeerServerAddresses, gateways: p.Gateways}
+	in.mesh = newMeshImporter(log, p)
 	for e := range catalog.PeerEntries(log.DB().ReadUnwatched(), p.Name) {
 		in.track(peering.InstanceOf(e), true)
 	}
@@ -77,9 +81,14 @@ func (in *importer) apply(ctx context.Context, u *update) error {
 	if in.overLimit() {
 		return fmt.Errorf("the peer exports more than %d instances or %d MiB", maxInstances, maxBytes>>20)
 	}
+	if in.peer.Mesh {
+		if c.Mesh, err = in.mesh.changes(u); err != nil {
+			return fmt.Errorf("invalid mesh data: %w", err)
+		}
+	}
 	c.Put = slices.DeleteFunc(put, in.unchanged)
 	if now := time.Now(); !now.Before(in.statusDue) {
-		c.Status, c.Addresses, in.statusDue = new(in.status), in.addresses, now.Add(statusInterval)
+		c.Status, c.Addresses, c.Gateways, in.statusDue = new(in.status), in.addresses, in.gateways, now.Add(statusInterval)
 	}
 	return in.write(ctx, c)
 }
@@ -90,8 +99,14 @@ func (in *importer) updateStatus(u *update) error {
 	if err := peering.ValidateAddresses(u.Addresses); err != nil {
 		return err
 	}
-	if len(u.Addresses) > 0 && !slices.Equal(u.Addresses, in.addresses) {
-		in.addresses, in.statusDue = u.Addresses, time.Time{}
+	if u.Gateways < 0 || u.Gateways > len(u.Addresses) {
+		return errors.New("the peer lists more gateways than addresses")
+	}
+	if !in.peer.Mesh {
+		u.Gateways = 0 // only a peering with mesh traffic may store it
+	}
+	if len(u.Addresses) > 0 && (!slices.Equal(u.Addresses, in.addresses) || u.Gateways != in.gateways) {
+		in.addresses, in.gateways, in.statusDue = u.Addresses, u.Gateways, time.Time{}
 	}
 	if !u.HasServices {
 		return nil
@@ -170,7 +185,7 @@ func (in *importer) unchanged(i *peering.Instance) bool {
 
 // write applies c, with many deletions split over several Raft entries.
 func (in *importer) write(ctx context.Context, c *peering.Import) error {
-	for len(c.Put)+len(c.Delete) > 0 || c.Status != nil {
+	for len(c.Put)+len(c.Delete) > 0 || c.Status != nil || c.Mesh != nil {
 		n := min(len(c.Delete), deleteBatch)
 		rest := &peering.Import{Delete: c.Delete[n:]}
 		c.ID, c.Stream, c.Delete = in.peer.ID, in.peer.Stream, c.Delete[:n]

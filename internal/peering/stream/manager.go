@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/peering"
+	"lictor/internal/peering/peermesh"
 	"lictor/internal/state"
 )
 
@@ -25,6 +26,7 @@ type Manager struct {
 	Logger     *slog.Logger
 	Datacenter string
 	Addresses  func() []string // gRPC TLS addresses of this cluster's servers
+	Agents     func() peermesh.Agents
 	Dial       func(ctx context.Context, address string) (net.Conn, error)
 
 	mu      sync.Mutex      // guards leading, and orders adding tasks before waiting for them
@@ -50,6 +52,9 @@ func (m *Manager) runUntilRestore(ctx context.Context) {
 		if p.State == peering.Active { // under an earlier leader
 			m.disconnect(ctx, p)
 		}
+	}
+	for r := range peering.Routes.All(first.Unwatched()) {
+		m.dropRoute(ctx, r.ID)
 	}
 	m.mu.Lock()
 	m.leading = ctx

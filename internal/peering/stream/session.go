@@ -55,6 +55,7 @@ func (s *session) send(u *update) error {
 
 func (s *session) receive(ctx context.Context) error {
 	in := newImporter(s.Log, s.peer)
+	in.mesh.datacenter = s.Datacenter
 	for {
 		var u update
 		if err := readFrame(s.conn, &u, maxUpdate, silenceTimeout); err != nil {
@@ -70,15 +71,20 @@ func (s *session) receive(ctx context.Context) error {
 func (s *session) heartbeat(ctx context.Context) error {
 	for {
 		var u update
-		if !s.peer.Dials() {
-			u.Addresses = s.Addresses()
-		}
+		s.advertise(&u)
 		if err := s.send(&u); err != nil {
 			return err
 		}
 		if err := retry.Sleep(ctx, heartbeatInterval); err != nil {
 			return err
 		}
+	}
+}
+
+// advertise adds the acceptor's addresses to an update.
+func (s *session) advertise(u *update) {
+	if !s.peer.Dials() {
+		u.Addresses, u.Gateways = peering.Advertise(s.read(), s.peer.Mesh, s.Addresses())
 	}
 }
 

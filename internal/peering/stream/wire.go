@@ -48,6 +48,19 @@ type update struct {
 	Delete      []string // by peering.Instance.Key
 	Synced      bool     // every exported instance has been sent on this stream
 	Addresses   []string // of the acceptor's servers
+
+	// Peers before 0.9.0 skip these.
+	Gateways int         `msg:"Gateways,omitempty"` // how many of Addresses, from the first, are those of mesh gateways
+	Mesh     *meshUpdate `msg:"Mesh,omitempty"`
+}
+
+// A meshUpdate carries changes of the sender's mesh. Its values are encoded, so that their number and size can be checked before decoding.
+type meshUpdate struct {
+	HasPeer  bool     // Trust and Gateways replace the earlier ones
+	Trust    []byte   // a catalog.PeerTrust, or nothing if the sender's CA is not initialized
+	Gateways [][]byte // catalog.PeerGateway values
+	Put      [][]byte // catalog.PeerService values
+	Delete   []string // by name
 }
 
 // writeFrame sends one frame. Concurrent calls are safe on a TLS connection.

@@ -104,17 +104,20 @@ func (z *hello) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
-func (z *update) MarshalMsg(b []byte) (o []byte, err error) {
+func (z *meshUpdate) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
-	// string "HasServices"
-	o = append(o, 0x86, 0xab, 0x48, 0x61, 0x73, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x73)
-	o = msgp.AppendBool(o, z.HasServices)
-	// string "Services"
-	o = append(o, 0xa8, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Services)))
-	for za0001 := range z.Services {
-		o = msgp.AppendString(o, z.Services[za0001])
+	// map header, size 5
+	// string "HasPeer"
+	o = append(o, 0x85, 0xa7, 0x48, 0x61, 0x73, 0x50, 0x65, 0x65, 0x72)
+	o = msgp.AppendBool(o, z.HasPeer)
+	// string "Trust"
+	o = append(o, 0xa5, 0x54, 0x72, 0x75, 0x73, 0x74)
+	o = msgp.AppendBytes(o, z.Trust)
+	// string "Gateways"
+	o = append(o, 0xa8, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79, 0x73)
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Gateways)))
+	for za0001 := range z.Gateways {
+		o = msgp.AppendBytes(o, z.Gateways[za0001])
 	}
 	// string "Put"
 	o = append(o, 0xa3, 0x50, 0x75, 0x74)
@@ -128,14 +131,193 @@ func (z *update) MarshalMsg(b []byte) (o []byte, err error) {
 	for za0003 := range z.Delete {
 		o = msgp.AppendString(o, z.Delete[za0003])
 	}
-	// string "Synced"
-	o = append(o, 0xa6, 0x53, 0x79, 0x6e, 0x63, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Synced)
-	// string "Addresses"
-	o = append(o, 0xa9, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Addresses)))
-	for za0004 := range z.Addresses {
-		o = msgp.AppendString(o, z.Addresses[za0004])
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *meshUpdate) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "HasPeer":
+			z.HasPeer, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "HasPeer")
+				return
+			}
+		case "Trust":
+			z.Trust, bts, err = msgp.ReadBytesBytes(bts, z.Trust)
+			if err != nil {
+				err = msgp.WrapError(err, "Trust")
+				return
+			}
+		case "Gateways":
+			var zb0002 uint32
+			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Gateways")
+				return
+			}
+			if cap(z.Gateways) >= int(zb0002) {
+				z.Gateways = (z.Gateways)[:zb0002]
+			} else {
+				z.Gateways = make([][]byte, zb0002)
+			}
+			for za0001 := range z.Gateways {
+				z.Gateways[za0001], bts, err = msgp.ReadBytesBytes(bts, z.Gateways[za0001])
+				if err != nil {
+					err = msgp.WrapError(err, "Gateways", za0001)
+					return
+				}
+			}
+		case "Put":
+			var zb0003 uint32
+			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Put")
+				return
+			}
+			if cap(z.Put) >= int(zb0003) {
+				z.Put = (z.Put)[:zb0003]
+			} else {
+				z.Put = make([][]byte, zb0003)
+			}
+			for za0002 := range z.Put {
+				z.Put[za0002], bts, err = msgp.ReadBytesBytes(bts, z.Put[za0002])
+				if err != nil {
+					err = msgp.WrapError(err, "Put", za0002)
+					return
+				}
+			}
+		case "Delete":
+			var zb0004 uint32
+			zb0004, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Delete")
+				return
+			}
+			if cap(z.Delete) >= int(zb0004) {
+				z.Delete = (z.Delete)[:zb0004]
+			} else {
+				z.Delete = make([]string, zb0004)
+			}
+			for za0003 := range z.Delete {
+				z.Delete[za0003], bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Delete", za0003)
+					return
+				}
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *meshUpdate) Msgsize() (s int) {
+	s = 1 + 8 + msgp.BoolSize + 6 + msgp.BytesPrefixSize + len(z.Trust) + 9 + msgp.ArrayHeaderSize
+	for za0001 := range z.Gateways {
+		s += msgp.BytesPrefixSize + len(z.Gateways[za0001])
+	}
+	s += 4 + msgp.ArrayHeaderSize
+	for za0002 := range z.Put {
+		s += msgp.BytesPrefixSize + len(z.Put[za0002])
+	}
+	s += 7 + msgp.ArrayHeaderSize
+	for za0003 := range z.Delete {
+		s += msgp.StringPrefixSize + len(z.Delete[za0003])
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *update) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// check for omitted fields
+	zb0001Len := uint32(8)
+	var zb0001Mask uint8 /* 8 bits */
+	_ = zb0001Mask
+	if z.Gateways == 0 {
+		zb0001Len--
+		zb0001Mask |= 0x40
+	}
+	if z.Mesh == nil {
+		zb0001Len--
+		zb0001Mask |= 0x80
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "HasServices"
+		o = append(o, 0xab, 0x48, 0x61, 0x73, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x73)
+		o = msgp.AppendBool(o, z.HasServices)
+		// string "Services"
+		o = append(o, 0xa8, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Services)))
+		for za0001 := range z.Services {
+			o = msgp.AppendString(o, z.Services[za0001])
+		}
+		// string "Put"
+		o = append(o, 0xa3, 0x50, 0x75, 0x74)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Put)))
+		for za0002 := range z.Put {
+			o = msgp.AppendBytes(o, z.Put[za0002])
+		}
+		// string "Delete"
+		o = append(o, 0xa6, 0x44, 0x65, 0x6c, 0x65, 0x74, 0x65)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Delete)))
+		for za0003 := range z.Delete {
+			o = msgp.AppendString(o, z.Delete[za0003])
+		}
+		// string "Synced"
+		o = append(o, 0xa6, 0x53, 0x79, 0x6e, 0x63, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Synced)
+		// string "Addresses"
+		o = append(o, 0xa9, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73, 0x65, 0x73)
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Addresses)))
+		for za0004 := range z.Addresses {
+			o = msgp.AppendString(o, z.Addresses[za0004])
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "Gateways"
+			o = append(o, 0xa8, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79, 0x73)
+			o = msgp.AppendInt(o, z.Gateways)
+		}
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "Mesh"
+			o = append(o, 0xa4, 0x4d, 0x65, 0x73, 0x68)
+			if z.Mesh == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Mesh.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Mesh")
+					return
+				}
+			}
+		}
 	}
 	return
 }
@@ -246,6 +428,29 @@ func (z *update) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "Gateways":
+			z.Gateways, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Gateways")
+				return
+			}
+		case "Mesh":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Mesh = nil
+			} else {
+				if z.Mesh == nil {
+					z.Mesh = new(meshUpdate)
+				}
+				bts, err = z.Mesh.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Mesh")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -275,6 +480,12 @@ func (z *update) Msgsize() (s int) {
 	s += 7 + msgp.BoolSize + 10 + msgp.ArrayHeaderSize
 	for za0004 := range z.Addresses {
 		s += msgp.StringPrefixSize + len(z.Addresses[za0004])
+	}
+	s += 9 + msgp.IntSize + 5
+	if z.Mesh == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Mesh.Msgsize()
 	}
 	return
 }
