@@ -3,11 +3,13 @@ package agent
 import (
 	"cmp"
 
+	"lictor/agent/server"
 	"lictor/agent/token"
 	"lictor/httpapi"
 	"lictor/internal/foundation/logging"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/mesh/xds"
+	"lictor/internal/peering/peermesh"
 )
 
 // newXDS returns the xDS service. It shares its leaf certificates with the HTTP API.
@@ -27,6 +29,7 @@ func (a *Agent) newXDS() *xds.Server {
 		Secondary:    a.Cfg.Federate.Primary != a.Cfg.Node.Datacenter,
 		DefaultAllow: cmp.Or(a.Cfg.Mesh.Intentions, defaultPolicy(a.Cfg)) == "allow",
 
+		Agents:           func() peermesh.Agents { return server.PeerAgents(a.pools.lan) },
 		InlineIntentions: a.Cfg.Mesh.Connect.InlineIntentions,
 	})
 	a.onStop(func() error { proxies.Wait(); return nil })

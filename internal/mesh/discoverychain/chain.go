@@ -82,5 +82,7 @@ type (
 		External         bool             `json:",omitempty"`
 		SNI              string
 		Name             string
+		// Imported is set by a proxy that has named the target after its peer's trust domain.
+		Imported bool `json:"-"`
 	}
 )

@@ -114,7 +114,7 @@ func (b *builder) endpoints(key EndpointKey) []*catalog.Entry {
 		req := summary.DumpRequest{Kind: catalog.MeshGatewayKind, UseKind: true, NoGateways: true}
 		return b.setEndpoints(key, queryIn(b, key.Datacenter, summary.ServiceDumpQuery, req, func(d summary.Dump) ([]*catalog.Entry, error) { return d.Entries, nil }))
 	}
-	req := catalog.ServiceHealth{Service: key.Service, Filter: key.Filter, Connect: key.Connect}
+	req := catalog.ServiceHealth{Service: key.Service, Filter: key.Filter, Connect: key.Connect, Peer: key.Peer, Imported: key.Peer != "", FilterDenied: key.Peer != ""}
 	return b.setEndpoints(key, queryIn(b, key.Datacenter, catalog.ServiceHealthQuery, req, rows))
 }
 

@@ -15,6 +15,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/peering/peermesh"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -38,6 +39,7 @@ type Options struct {
 	// Leaf is a blocking query for the leaf certificate of a service.
 	Leaf         func(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error)
 	DefaultToken func() string
+	Agents       func() peermesh.Agents
 
 	Node, Datacenter string
 	Server           bool // also serve proxies that are registered in the catalog on other nodes
@@ -99,6 +101,7 @@ type Watch struct {
 	served       acl.Authorizer // got the last snapshot; nil if there was none since the proxy was registered
 	instances    int            // in that snapshot
 	usesOwnToken bool           // that snapshot did: see readWithToken
+	gatewayLeaf  *ca.Leaf       // the last one of a mesh gateway
 }
 
 type input struct {

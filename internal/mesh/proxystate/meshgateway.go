@@ -27,6 +27,7 @@ type MeshGateway struct {
 	Services []GatewayService // those with instances in the local mesh
 	Remotes  []EndpointKey    // the gateways of each other datacenter
 	Limits   *configentry.Limits
+	Peering  GatewayPeering
 }
 
 // A GatewayService is a local service that a mesh or terminating gateway selects by SNI.
@@ -56,6 +57,7 @@ func buildMeshGateway(b *builder) {
 			b.MeshGateway.Remotes = append(b.MeshGateway.Remotes, key)
 		}
 	}
+	b.buildGatewayPeering()
 	defaults := entry[configentry.ServiceSettings](b, configentry.ServiceDefaults, b.Service.Service).optional()
 	if defaults != nil && defaults.UpstreamConfig != nil && defaults.UpstreamConfig.Defaults != nil {
 		b.MeshGateway.Limits = defaults.UpstreamConfig.Defaults.Limits

@@ -5,6 +5,7 @@ func buildSidecar(b *builder) {
 	b.Leaf = b.leaf(proxy.DestinationServiceName).required()
 	b.Intentions = b.intentions(proxy.DestinationServiceName)
 	b.JWTProviders = b.jwtProviders(proxy.DestinationServiceName)
+	b.PeerCallers = b.peerCallers(proxy.DestinationServiceName)
 	for _, u := range proxy.Upstreams {
 		if u.CentrallyConfigured || u.DestinationName == "*" {
 			continue
@@ -15,6 +16,7 @@ func buildSidecar(b *builder) {
 	}
 	if proxy.Mode == "transparent" {
 		b.implicitUpstreams()
+		b.importedUpstreams()
 		b.virtualIPs()
 		b.passthroughAddresses()
 		b.destinations()

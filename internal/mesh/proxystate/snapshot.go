@@ -28,7 +28,7 @@ type Config struct {
 	Central    *serviceconfig.Resolved   // never nil
 	Mesh       *configentry.MeshSettings // never nil
 	Roots      *ca.Roots
-	Leaf       *ca.Leaf // of the service behind a sidecar, or of an ingress or API gateway
+	Leaf       *ca.Leaf // of the service behind a sidecar, or of an ingress, API or mesh gateway
 
 	NodeAddress string // of the proxy's node; selects the IP family and may call exposed checks
 	NoIPv6      bool   // the proxy shares a kernel without IPv6 with this agent
@@ -38,6 +38,10 @@ type Config struct {
 	DefaultAllow bool                             // applies when no intention matches
 	Intentions   []*configentry.Intention         // to the service behind a sidecar, highest precedence first
 	JWTProviders map[string]*configentry.Provider // by name
+
+	HasPeers    bool        // some peering has mesh traffic on
+	PeerCallers PeerCallers // of the service behind a sidecar
+	Problems    []string    // why parts of the configuration are missing
 
 	Upstreams     []*Upstream
 	Destinations  []Destination        // transparent mode only
@@ -53,11 +57,13 @@ type Config struct {
 // An EndpointKey identifies a set of instances. The zero value is never in Snapshot.Endpoints.
 type EndpointKey struct {
 	Datacenter    string
+	Peer          string // the service or the mesh gateways are those of a peer
 	Service       string
 	Filter        string
 	Connect       bool   // the service's sidecars, native instances and terminating gateways instead of its own instances
 	MeshGateways  bool   // the datacenter's mesh gateways instead of a service
 	PreparedQuery string // the result of a prepared query instead of a service
+	ForPeers      bool   // only the instances that can get a peer's traffic
 }
 
 // An Upstream is a service or prepared query that the proxy can dial. Upstreams whose discovery chain is not available yet
@@ -67,6 +73,7 @@ type Upstream struct {
 	Implicit         bool // allowed by intentions in transparent mode; it has no listener of its own
 
 	UnregisteredAuthorizer bool // implicit only because an optional ext-authz extension calls it
+	WithoutTLS             bool // a mesh gateway passes the caller's TLS through
 
 	Chain   *discoverychain.Chain // nil for a prepared query
 	Targets map[string]Target     // by the IDs of Chain.Targets
@@ -76,7 +83,9 @@ type Upstream struct {
 }
 
 // A Target locates the endpoints of a discovery chain target.
+// The zero value has none.
 type Target struct {
+	Peer      *PeerTarget // nil unless it is an imported service
 	Instances EndpointKey // Subset.Filter is applied, Subset.OnlyPassing is not
 	// Gateways is non-zero if traffic goes through mesh gateways. Use their WAN addresses if they are in another datacenter.
 	Gateways EndpointKey

@@ -17,6 +17,7 @@ type LinkedService struct {
 	Central    *serviceconfig.Resolved
 	Leaf       *ca.Leaf
 	Intentions []*configentry.Intention
+	Callers    PeerCallers
 }
 
 // buildTerminatingGateway leaves out the services for which the registration's or the stream's token cannot get a certificate.
@@ -36,6 +37,7 @@ func buildTerminatingGateway(b *builder) {
 			Central:        query(b, serviceconfig.Query, serviceconfig.Request{Service: name}, fromJSON[*serviceconfig.Resolved]).optional(),
 			Leaf:           b.leaf(name).optional(),
 			Intentions:     b.intentions(name),
+			Callers:        b.peerCallers(name),
 		}
 		if s.Leaf == nil || s.Central == nil {
 			continue

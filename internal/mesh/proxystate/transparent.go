@@ -5,10 +5,12 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"lictor/catalog"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/topology"
+	"lictor/internal/peering/peermesh"
 )
 
 // allowedUpstreams lists the services, or the external destinations, that intentions allow the sidecar's service to dial.
@@ -41,6 +43,30 @@ func (b *builder) implicitUpstreams() {
 	}
 }
 
+// importedUpstreams adds the imported mesh services that the registration does not list. Their intentions are the peer's.
+func (b *builder) importedUpstreams() {
+	var defaults catalog.Upstream
+	configured := map[peermesh.Name]catalog.Upstream{}
+	for _, u := range b.Service.Proxy.Upstreams {
+		if u.DestinationName == "*" && u.DestinationPeer == "" {
+			defaults = u
+		}
+		configured[peermesh.Name{Peer: strings.ToLower(u.DestinationPeer), Service: u.DestinationName}] = u
+	}
+	for _, name := range b.imports() {
+		u, named := configured[name]
+		if !named {
+			u = catalog.Upstream{DestinationName: name.Service, DestinationPeer: name.Peer, Config: defaults.Config, MeshGateway: defaults.MeshGateway}
+		} else if !u.CentrallyConfigured {
+			continue
+		}
+		if up := b.upstream(u); up != nil {
+			up.Implicit = true
+			b.Upstreams = append(b.Upstreams, up)
+		}
+	}
+}
+
 // virtualIPs sets Upstream.VirtualIPs. Envoy rejects a listener that matches an address twice, so the first claim wins. The
 // addresses that the servers assigned come before those that instances declare.
 func (b *builder) virtualIPs() {
@@ -59,6 +85,9 @@ func (b *builder) virtualIPs() {
 		claim(u, slices.Concat(u.Chain.AutoVirtualIPs, u.Chain.ManualVirtualIPs)...)
 	}
 	for _, u := range redirected {
+		if u.DestinationPeer != "" {
+			continue
+		}
 		for _, e := range b.endpoints(EndpointKey{Datacenter: b.Datacenter, Service: u.DestinationName, Connect: true}) {
 			if e.Service.Kind != catalog.TerminatingGateway {
 				claim(u, e.Service.TaggedAddresses["virtual"].Address)

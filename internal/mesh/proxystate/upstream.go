@@ -3,6 +3,7 @@ package proxystate
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -28,21 +29,26 @@ func (b *builder) upstream(u catalog.Upstream) *Upstream {
 		b.preparedQuery(key)
 		return &Upstream{Upstream: u, Query: key}
 	}
-	if u.DestinationPeer != "" { // mesh traffic to peers is not supported, and must not reach a local service of the same name
-		return nil
-	}
 	config, _ := configentry.DecodeConfig[configentry.UpstreamConfig](u.Config) // package resources reports mistyped keys
+	timeout := time.Duration(min(max(config.ConnectTimeoutMs, 0), math.MaxInt32)) * time.Millisecond
+	if u.DestinationPeer != "" {
+		return b.peerUpstream(u, timeout)
+	}
 	chain := query(b, discoverychain.Query, discoverychain.Request{
 		Service: u.DestinationName, Datacenter: datacenter, Protocol: strings.ToLower(config.Protocol),
 		MeshGateway:    cmp.Or(u.MeshGateway.Mode, b.meshGatewayOverride()),
-		ConnectTimeout: catalog.Duration(time.Duration(min(max(config.ConnectTimeoutMs, 0), math.MaxInt32)) * time.Millisecond),
+		ConnectTimeout: catalog.Duration(timeout),
 	}, fromJSON[struct{ Chain *discoverychain.Chain }]).optional().Chain
 	if chain == nil {
 		return nil
 	}
 	up := &Upstream{Upstream: u, Chain: chain, Targets: make(map[string]Target, len(chain.Targets))}
-	for id, t := range chain.Targets {
-		up.Targets[id] = b.target(t)
+	for _, id := range slices.Sorted(maps.Keys(chain.Targets)) {
+		if t := chain.Targets[id]; t.Peer != "" {
+			b.addPeerTarget(up, t)
+		} else {
+			up.Targets[id] = b.target(t)
+		}
 	}
 	return up
 }
@@ -58,9 +64,6 @@ func (b *builder) meshGatewayOverride() string {
 }
 
 func (b *builder) target(t *discoverychain.Target) (target Target) {
-	if t.Peer != "" {
-		return target
-	}
 	target.Instances = EndpointKey{Datacenter: t.Datacenter, Service: t.Service, Filter: t.Subset.Filter, Connect: true}
 	b.endpoints(target.Instances)
 	if mode := t.MeshGateway.Mode; t.Datacenter != b.Datacenter && (mode == "local" || mode == "remote") {

@@ -6,6 +6,7 @@ package authz
 
 import (
 	"fmt"
+	"path"
 	"slices"
 
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
@@ -27,6 +28,13 @@ type Policy struct {
 	Providers    map[string]*configentry.Provider // jwt-provider entries by name
 
 	AnyTrustDomain bool // sources match in every trust domain that TLS accepts, not only in TrustDomains
+
+	// RefuseGateway denies mesh gateways even under default allow, unless one of Datacenter speaks for one of RelayedPeers.
+	RefuseGateway bool
+	RelayedPeers  []Peer // HTTP only
+	Datacenter    string
+
+	caller caller
 }
 
 // TrustDomains lists the current trust domain and those of the other trusted roots. There are several while a
@@ -73,8 +81,11 @@ func (p Policy) Warnings(http bool) []string {
 	var warnings []string
 	for _, i := range p.effective() {
 		if err := p.enforceable(i, http); err != nil {
-			warnings = append(warnings, fmt.Sprintf("intention %s => %s denies all traffic: %v", i.SourceName, i.DestinationName, err))
+			warnings = append(warnings, fmt.Sprintf("intention %s => %s denies all traffic: %v", path.Join(i.SourcePeer, i.SourceName), i.DestinationName, err))
 		}
+	}
+	for _, peer := range p.relayed() {
+		warnings = append(warnings, peer.Warnings(http)...)
 	}
 	return warnings
 }

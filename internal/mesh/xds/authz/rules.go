@@ -17,8 +17,8 @@ import (
 
 const wildcard = "*"
 
-// effective returns the deciding intention of each source, in order of precedence. Only the last can have a wildcard
-// source. Peer sources are left out: no peer's certificate is trusted.
+// effective returns the deciding intention of each source in the policy's cluster, in order of precedence. Only the last can have a
+// wildcard source.
 func (p Policy) effective() []*configentry.Intention {
 	sorted := slices.SortedFunc(slices.Values(p.Intentions), func(a, b *configentry.Intention) int {
 		return cmp.Or(
@@ -28,10 +28,13 @@ func (p Policy) effective() []*configentry.Intention {
 	var deciding []*configentry.Intention
 	seen := map[string]bool{}
 	for _, i := range sorted {
-		if i.SourcePeer == "" && !seen[i.SourceName] && !seen[wildcard] {
+		if p.caller.isSource(i) && !seen[i.SourceName] && !seen[wildcard] {
 			seen[i.SourceName] = true
 			deciding = append(deciding, i)
 		}
+	}
+	if local := p.localWildcard(sorted); p.caller.Name != "" && !seen[wildcard] && local != nil {
+		deciding = append(deciding, local)
 	}
 	return deciding
 }
@@ -92,6 +95,7 @@ func (p Policy) rules(http bool) *rbacv3.RBAC {
 	if len(layer4) > 0 {
 		rules.Policies["consul-intentions-layer4"] = &rbacv3.Policy{Principals: layer4, Permissions: []*rbacv3.Permission{allRules()}}
 	}
+	p.addPeerRules(rules, http)
 	return rules
 }
 
@@ -143,7 +147,10 @@ func (p Policy) requestExceptions(permissions []*configentry.Permission) []*rbac
 // identity matches the SPIFFE ID of a service in any datacenter. The CA also signs certificates of agents and mesh gateways:
 // a wildcard matches those where the rules deny, but not where they allow.
 func (p Policy) identity(service string) *rbacv3.Principal {
-	if service == wildcard && p.DefaultAllow {
+	if service == wildcard && p.DefaultAllow && len(p.RelayedPeers) > 0 {
+		return notID(anyGateway()) // addPeerRules decides for it
+	}
+	if service == wildcard && p.DefaultAllow && !p.caller.relayed {
 		return &rbacv3.Principal{Identifier: &rbacv3.Principal_Any{Any: true}}
 	}
 	name := "[^/]+"
@@ -152,14 +159,15 @@ func (p Policy) identity(service string) *rbacv3.Principal {
 		lenient := strings.ReplaceAll((&url.URL{Path: service}).EscapedPath(), "/", "%2F")
 		name = alternatives(slices.Compact([]string{url.PathEscape(service), lenient}))
 	}
+	if p.caller.Name != "" {
+		return p.peerIdentity(name)
+	}
 	// Consul leaves this dot unescaped. That is harmless, since the CA signs only for its own trust domain.
 	domain := strings.ReplaceAll(alternatives(p.TrustDomains), `\.consul`, ".consul")
 	if p.AnyTrustDomain {
 		domain = "[^/]+"
 	}
-	return &rbacv3.Principal{Identifier: &rbacv3.Principal_Authenticated_{Authenticated: &rbacv3.Principal_Authenticated{
-		PrincipalName: regex("^spiffe://" + domain + "/ns/default/dc/[^/]+/svc/" + name + "$"),
-	}}}
+	return authenticated("spiffe://" + domain + "/ns/default/dc/[^/]+/svc/" + name)
 }
 
 // alternatives returns a subexpression that matches any of the literals.

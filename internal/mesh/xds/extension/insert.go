@@ -22,9 +22,10 @@ func (o insertOptions) validate() error {
 	return nil
 }
 
-// matches compares with Consul's name, to which the JWT filter of intentions adds a suffix.
+// matches compares with Consul's name, to which the JWT filter of intentions and the filters for a peer add suffixes.
 func (o insertOptions) matches(name string) bool {
-	return strings.TrimSuffix(name, ".intentions") == o.FilterName
+	local, _, _ := strings.Cut(name, "@")
+	return name == o.FilterName || strings.TrimSuffix(local, ".intentions") == o.FilterName
 }
 
 // insert returns a copy of filters with one more. The last filter stays last, because it is terminal.
