@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -74,6 +75,11 @@ func (a *Agent) startGRPC() error {
 	plain := grpcserver.New(c)
 	if a.server != nil {
 		c.Handoff = a.server.PeeringHandoff()
+	}
+	if a.servesDataplane() {
+		c.QueuedHandshake = func(t *tls.Config) func(net.Conn) (*tls.Conn, error) {
+			return a.transport.mux.QueuedHandshake(a.ctx, t)
+		}
 	}
 	c.TLS = a.transport.certs.Incoming(tlsconfig.GRPC)
 	c.CertificateRejected = reportRejectedCertificate(c.Log, a.Metrics.Counter("xds.server.certificateRejected"))

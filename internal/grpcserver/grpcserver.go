@@ -34,6 +34,8 @@ type Config struct {
 	Handoff *Handoff    // optional, TLS only
 	// CertificateRejected, if set, is called when a gRPC client ends the TLS handshake because of the server's certificate.
 	CertificateRejected func(client net.Addr, err error)
+	// QueuedHandshake, if set, returns a TLS handshake that waits for its turn before it calls the configuration's GetConfigForClient.
+	QueuedHandshake func(*tls.Config) func(net.Conn) (*tls.Conn, error)
 
 	TrackConnections                    bool // see ConnectionOf
 	KeepaliveInterval, KeepaliveTimeout time.Duration
@@ -70,7 +72,7 @@ func New(c Config) *Server {
 	}
 	if c.TLS != nil {
 		secure := &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: s.tlsConfig}
-		options = append(options, grpc.Creds(serverCredentials{credentials.NewTLS(secure), secure, c.Handoff, c.CertificateRejected}))
+		options = append(options, grpc.Creds(serverCredentials{credentials.NewTLS(secure), s.handshake(secure), c.Handoff, c.CertificateRejected}))
 	}
 	s.Server = grpc.NewServer(options...)
 	return s
@@ -105,7 +107,20 @@ func (l userTimeoutListener) Accept() (net.Conn, error) {
 	return conn, nil
 }
 
+func (s *Server) handshake(c *tls.Config) func(net.Conn) (*tls.Conn, error) {
+	if s.config.QueuedHandshake != nil {
+		return s.config.QueuedHandshake(c)
+	}
+	return func(raw net.Conn) (*tls.Conn, error) {
+		conn := tls.Server(raw, c)
+		return conn, conn.Handshake()
+	}
+}
+
 func (s *Server) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if s.config.QueuedHandshake != nil {
+		hello.Conn.SetDeadline(time.Now().Add(handshakeTimeout)) // the wait does not count
+	}
 	if h := s.config.Handoff; h != nil && slices.Contains(hello.SupportedProtos, h.Protocol) {
 		return h.TLSConfig()
 	}

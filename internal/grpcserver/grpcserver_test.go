@@ -104,3 +104,39 @@ func TestRejectedCertificateIsReported(t *testing.T) {
 		t.Errorf("reported %s, want %s", got, want)
 	}
 }
+
+// The queue lets the connection's deadline pass, as a long wait would.
+func TestWaitForHandshakeIsNoError(t *testing.T) {
+	authority := must(tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour}))
+	pair := must(tlsconfig.Issue(authority, tlsconfig.LeafOptions{Names: []string{"agent.test"}, Valid: time.Hour}))
+	cert, roots, waited := must(tls.X509KeyPair(pair.Cert, pair.Key)), x509.NewCertPool(), make(chan struct{})
+	roots.AppendCertsFromPEM(authority.Cert)
+	s := New(Config{
+		TLS: &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			return &tls.Config{Certificates: []tls.Certificate{cert}}, nil
+		}},
+		QueuedHandshake: func(c *tls.Config) func(net.Conn) (*tls.Conn, error) {
+			return func(raw net.Conn) (*tls.Conn, error) {
+				conn := tls.Server(raw, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+					raw.SetDeadline(time.Now().Add(-time.Second))
+					close(waited)
+					return c.GetConfigForClient(hello)
+				}})
+				return conn, conn.Handshake()
+			}
+		},
+	})
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	go s.Serve(l)
+	defer s.Stop()
+	conn, err := tls.Dial("tcp", l.Addr().String(), &tls.Config{RootCAs: roots, ServerName: "agent.test"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	select {
+	case <-waited:
+	default:
+		t.Error("the handshake did not use the queue")
+	}
+}

@@ -24,14 +24,13 @@ type Handoff struct {
 // may offer none.
 type serverCredentials struct {
 	credentials.TransportCredentials
-	config   *tls.Config
-	handoff  *Handoff              // may be nil
-	rejected func(net.Addr, error) // may be nil
+	handshake func(net.Conn) (*tls.Conn, error) // returns a connection even with an error
+	handoff   *Handoff                          // may be nil
+	rejected  func(net.Addr, error)             // may be nil
 }
 
 func (c serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	conn := tls.Server(raw, c.config)
-	err := conn.Handshake()
+	conn, err := c.handshake(raw)
 	state := conn.ConnectionState()
 	handOff := c.handoff != nil && state.NegotiatedProtocol == c.handoff.Protocol
 	if err != nil {

@@ -27,6 +27,12 @@ func (m *Mux) QueueHandshakes(cpu *fairqueue.Queue, isServer func(host string) b
 	s.Incoming, s.Unauthenticated = queueAfterHello(s.Incoming), queueAfterHello(s.Unauthenticated)
 }
 
+// QueuedHandshake returns the server's TLS handshake for another port, which shares the queue of QueueHandshakes. Only ctx ends its wait.
+func (m *Mux) QueuedHandshake(ctx context.Context, c *tls.Config) func(net.Conn) (*tls.Conn, error) {
+	c = queueAfterHello(c)
+	return func(conn net.Conn) (*tls.Conn, error) { return m.handshakes.handshake(ctx, conn, c) }
+}
+
 // queueAfterHello returns a copy of c, which may be nil, in which a queuedConn waits once its ClientHello is complete.
 func queueAfterHello(c *tls.Config) *tls.Config {
 	if c == nil {
