@@ -9,6 +9,10 @@ func notesOf090() []area {
 				"If an [ext-authz extension](docs/mesh/extensions.md#external-authorization) calls a service, review it. " +
 					"Checks now go to the split with the highest weight instead of the first. " +
 					"In transparent mode, set `Required` if traffic must stop while the authorizer is not registered."},
+			{"dataplane-without-watch", before, nil,
+				"If consul-dataplane runs with `-server-watch-disabled` (`skipServerWatch` in consul-k8s), a server that is cut off, stalled or leaving " +
+					"now [sends it away](docs/mesh/dataplane.md#when-pods-change-servers). " +
+					"Its DNS has gaps of up to a minute while the quorum is lost, so make sure that applications retry or cache lookups."},
 		}},
 		{"Kubernetes", []note{
 			{"consul-k8s-dataplane", before, nil,
