@@ -18,8 +18,9 @@ import (
 // slots, or queues if none is free. The timer is reset after the run, so a check never overlaps itself. See DESIGN.md.
 type Scheduler struct {
 	environment
-	ctx    context.Context // parent of all checks' contexts; ends at Stop
-	cancel context.CancelFunc
+	ctx     context.Context // parent of all checks' contexts; ends at Stop
+	cancel  context.CancelFunc
+	started time.Time
 
 	mu      sync.Mutex // guards the fields below and the entries' timers; never held during a run or report
 	checks  map[string]*entry
@@ -60,7 +61,7 @@ func New(conf Config) *Scheduler {
 	if conf.MaxConcurrent <= 0 {
 		conf.MaxConcurrent = DefaultMaxConcurrent
 	}
-	s := &Scheduler{environment: newEnvironment(conf), checks: map[string]*entry{}, held: conf.HoldProbes}
+	s := &Scheduler{environment: newEnvironment(conf), checks: map[string]*entry{}, held: conf.HoldProbes, started: time.Now()}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -202,9 +203,29 @@ func (s *Scheduler) scheduleFirst(e *entry) {
 func (s *Scheduler) reschedule(e *entry, after time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e.ctx.Err() == nil {
-		e.timer.Reset(after)
+	if e.ctx.Err() != nil {
+		return
 	}
+	if after == interval(e.Definition) { // other runs are early on purpose
+		after -= (time.Since(s.started) + after) % s.step(after)
+	}
+	e.timer.Reset(after)
+}
+
+// Runs are rounded down to a step, so that those which are due together need one wake-up.
+const (
+	stepsPerInterval = 20
+	maxStep          = 500 * time.Millisecond
+	maxRunsPerStep   = 64 // on average; larger bursts would save no more, and delay the agent's requests
+)
+
+// step returns the step for an interval. The caller holds mu.
+func (s *Scheduler) step(interval time.Duration) time.Duration {
+	step := min(interval/stepsPerInterval, maxStep)
+	for step > time.Millisecond && len(s.checks) > maxRunsPerStep*int(interval/step) {
+		step /= 2
+	}
+	return step
 }
 
 // runOrQueue runs a due check and then drains the queue. If all worker slots are in use, it queues the check instead.

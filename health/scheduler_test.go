@@ -284,3 +284,40 @@ func TestAddRefuses(t *testing.T) {
 		t.Errorf("got %v and %d checks", err, len(s.checks))
 	}
 }
+
+func TestRunsShareWakeUpsAndStaySpread(t *testing.T) {
+	for _, c := range []struct {
+		checks         int
+		interval, step time.Duration
+	}{{200, time.Second, 50 * time.Millisecond}, {400, time.Minute, maxStep}, {2000, 10 * time.Second, maxStep / 2}} {
+		synctest.Test(t, func(t *testing.T) {
+			const probeTime = 3 * time.Millisecond
+			s, start := New(Config{}), time.Now()
+			defer s.Stop()
+			var mu sync.Mutex
+			wakeUps := map[time.Duration]int{} // in the third interval
+			for n := range c.checks {
+				var last time.Time
+				run(t, s, Check{ID: fmt.Sprint(n), Definition: &catalog.CheckDefinition{Interval: catalog.Duration(c.interval)}}, func(context.Context) result {
+					if pause := time.Since(last); !last.IsZero() && (pause > c.interval || pause <= c.interval-c.step) {
+						t.Errorf("paused for %s with the interval %s", pause, c.interval)
+					}
+					if at := time.Since(start); at/c.interval == 2 {
+						mu.Lock()
+						wakeUps[at]++
+						mu.Unlock()
+					}
+					time.Sleep(probeTime)
+					last = time.Now()
+					return passing("")
+				})
+			}
+			time.Sleep(4 * c.interval)
+			mu.Lock()
+			defer mu.Unlock()
+			if steps := int(c.interval / c.step); len(wakeUps) > steps || len(wakeUps) < steps*3/4 {
+				t.Errorf("%d checks with the interval %s ran at %d times, want about %d", c.checks, c.interval, len(wakeUps), steps)
+			}
+		})
+	}
+}
