@@ -62,7 +62,7 @@ func (e environment) dial() DialFunc {
 	if e.conf.Dial != nil {
 		return e.conf.Dial
 	}
-	return new(net.Dialer).DialContext
+	return (&net.Dialer{KeepAlive: -1}).DialContext // a run has its own timeout
 }
 
 // tlsConfig returns a new TLS configuration for a check.

@@ -21,6 +21,9 @@ import (
 // maxGRPCResponse limits the size of a health response, which normally is a few bytes.
 const maxGRPCResponse = 64 << 10
 
+// grpcBuffer replaces gRPC's two buffers of 32 KiB, which every run would allocate for a few hundred bytes.
+const grpcBuffer = 1 << 10
+
 // A grpcProber calls the standard gRPC health service. It passes if the status is SERVING.
 type grpcProber struct {
 	target, address, service string                                  // target is address or address/service
@@ -48,6 +51,8 @@ func (p *grpcProber) probe(ctx context.Context) result {
 		grpc.WithTransportCredentials(tracedCredentials{p.newCredentials(), httptrace.ContextClientTrace(ctx)}),
 		grpc.WithUserAgent(userAgent),
 		grpc.WithDisableServiceConfig(),
+		grpc.WithReadBufferSize(grpcBuffer),
+		grpc.WithWriteBufferSize(grpcBuffer),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxGRPCResponse)),
 	}
 	var dialErr atomic.Pointer[error] // gRPC keeps only its text

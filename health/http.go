@@ -29,14 +29,16 @@ var (
 
 // An httpProber sends a request. 2xx is passing, 429 is warning, and anything else is critical.
 type httpProber struct {
-	def    *catalog.CheckDefinition
-	shown  string // the URL without credentials
-	client http.Client
-	limit  int
+	def     *catalog.CheckDefinition
+	address string // the URL in a form that net/url accepts
+	shown   string // the URL without credentials
+	client  http.Client
+	limit   int
 }
 
 func newHTTP(env environment, d *catalog.CheckDefinition) (prober, error) {
 	p := &httpProber{def: d, shown: checkrule.RedactURL(d.HTTP), limit: env.outputLimit(d)}
+	p.address = bareIPv6.ReplaceAllString(bracketedIPv4.ReplaceAllString(d.HTTP, "$1$2"), "$1[$2]:$3")
 	p.client.Timeout = timeout(d, DefaultTimeout)
 	p.client.Transport = env.transport
 	if d.TLSServerName != "" || d.TLSSkipVerify {
@@ -99,9 +101,7 @@ func (p *httpProber) request(ctx context.Context) (*http.Request, error) {
 	if method == "" {
 		method = http.MethodGet
 	}
-	address := bracketedIPv4.ReplaceAllString(p.def.HTTP, "$1$2")
-	address = bareIPv6.ReplaceAllString(address, "$1[$2]:$3")
-	req, err := http.NewRequestWithContext(ctx, method, address, strings.NewReader(p.def.Body))
+	req, err := http.NewRequestWithContext(ctx, method, p.address, strings.NewReader(p.def.Body))
 	if err != nil {
 		return nil, err
 	}
