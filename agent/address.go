@@ -81,7 +81,7 @@ func (a *Agent) startAddressMonitor() error {
 			if host, err := interfaceIPs(); err == nil { // a sandbox may deny the list
 				a.address.observe(host)
 			}
-			retry.Wait(a.ctx, nil, addressPollInterval)
+			retry.Wait(a.ctx, nil, a.tick.Next(addressPollInterval))
 		}
 	})
 	return nil

@@ -29,6 +29,7 @@ import (
 	"lictor/httpapi/listener"
 	"lictor/internal/foundation/logging"
 	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
@@ -136,7 +137,7 @@ func New(c Config) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &env{lifecycle: lifecycle{Log: logs.Slog(), failed: make(chan error, 1)}}
+	e := &env{lifecycle: lifecycle{Log: logs.Slog(), failed: make(chan error, 1)}, tick: retry.NewTick()}
 	a := &Agent{Config: c, env: e, logs: logs, warned: map[string]bool{}, left: make(chan struct{})}
 	a.restart.accepted, a.restart.loaded = make(chan struct{}), loaded
 	if c.Handoff.DataDir != loaded.Config.DataDir() {

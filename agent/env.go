@@ -12,6 +12,7 @@ import (
 	"lictor/agent/enroll"
 	"lictor/agent/token"
 	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 )
 
@@ -56,6 +57,7 @@ type env struct {
 	Metrics *telemetry.Registry
 	Tokens  *token.Store
 	keyring atrest.Keyring // keys for encryption at rest
+	tick    retry.Tick
 
 	credentials credentialSource
 	enrolled    *enroll.Host // nil without enrollment

@@ -87,7 +87,7 @@ func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPo
 	g := &gp.Cfg.Gossip
 	c := gossip.Config{
 		Kind: kind, NodeName: gp.Cfg.Node.Name, Tags: gp.tagsOf(kind == gossip.WAN), Network: gp.transport.from(bind.Addr()),
-		ProbeServer: gp.probe, ProbeConsul: gp.probeConsul, AwaitingRestore: gp.awaiting,
+		ProbeServer: gp.probe, ProbeConsul: gp.probeConsul, AwaitingRestore: gp.awaiting, Tick: gp.tick,
 		BindAddr: bind.Addr().String(), BindPort: int(bind.Port()),
 		AdvertiseAddr: advertise.Addr().String(), AdvertisePort: int(advertise.Port()),
 		AllowedCIDRs: prefixes(g.AllowedLAN), DataDir: gp.Cfg.DataDir(), RetryJoin: gp.Cfg.Join.RetryJoin,

@@ -67,12 +67,13 @@ const (
 // watchCerts reloads changed certificates and checks their expiry until the agent stops. It polls, because file notifications
 // miss swapped symbolic links and network file systems.
 func (tr *transport) watchCerts() {
-	poll, expiry := time.NewTicker(certPollInterval), time.NewTicker(certExpiryInterval)
+	poll, expiry := time.NewTimer(tr.tick.Next(certPollInterval)), time.NewTicker(certExpiryInterval)
 	defer poll.Stop()
 	defer expiry.Stop()
 	for {
 		select {
 		case <-poll.C:
+			poll.Reset(tr.tick.Next(certPollInterval))
 			changed, err := tr.certs.Refresh()
 			switch {
 			case err != nil:

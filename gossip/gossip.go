@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"lictor/gossip/broadcast"
+	"lictor/internal/foundation/retry"
 )
 
 // Kind identifies a pool as LAN or WAN.
@@ -59,6 +60,8 @@ const MaxNodeName = 128
 // Config configures a Pool. Only NodeName is required.
 type Config struct {
 	Kind Kind
+	// Tick aligns the check of the keyring file with the agent's other checks.
+	Tick retry.Tick
 	// NodeName is the agent's name. In the WAN pool the member is called NodeName.Datacenter.
 	NodeName string
 	// Tags are advertised to the other members.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/atomicfile"
 	"lictor/internal/foundation/textfile"
 )
@@ -135,17 +136,10 @@ func (k *keyStore) save() error {
 }
 
 // runSync calls syncFile periodically until ctx ends.
-func (k *keyStore) runSync(ctx context.Context, log *slog.Logger) {
-	tick := time.NewTicker(keySyncInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			if err := k.syncFile(); err != nil {
-				log.Error("failed to save gossip keyring", "error", err)
-			}
-		case <-ctx.Done():
-			return
+func (k *keyStore) runSync(ctx context.Context, tick retry.Tick, log *slog.Logger) {
+	for retry.Sleep(ctx, tick.Next(keySyncInterval)) == nil {
+		if err := k.syncFile(); err != nil {
+			log.Error("failed to save gossip keyring", "error", err)
 		}
 	}
 }

@@ -148,7 +148,7 @@ func (p *Pool) Start() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.cancel = cancel
 	if p.keys.ring != nil && p.keys.path != "" {
-		p.calls.Go(func() { p.keys.runSync(ctx, p.log) })
+		p.calls.Go(func() { p.keys.runSync(ctx, p.cfg.Tick, p.log) })
 	}
 	go p.runEventPump(ctx)
 	return nil

@@ -174,7 +174,7 @@ func (c *Client) watchLeaderAt(ctx context.Context, t rpc.Target) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		for retry.Sleep(ctx, preferenceInterval) == nil {
+		for retry.Sleep(ctx, c.cfg.Routing.Tick.Next(preferenceInterval)) == nil {
 			if best, ok := c.Router.Servers.Best(); ok && best != t && !t.IsConsul() && c.Router.Servers.IsHealthy(best.ID) {
 				cancel()
 			}

@@ -61,7 +61,7 @@ func (l *Loop) stepFormer(ctx context.Context, next action, s situation) time.Du
 		l.former().Forget()
 	}
 	l.search = nil
-	return checkInterval
+	return l.cfg.Tick.Next(checkInterval)
 }
 
 func (l *Loop) find(ctx context.Context, s *search) (found bool) {

@@ -37,6 +37,7 @@ type Config struct {
 	Router      *router.Router
 	Log         *slog.Logger
 	Leaving     func() bool
+	Tick        retry.Tick
 	Started     func(error) // gets the result of the join at startup
 }
 
@@ -140,7 +141,7 @@ func (l *Loop) stepRetryJoin(ctx context.Context, next action, s situation) time
 			l.cfg.Log.Info("joined the cluster", "by", l.cfg.Key, "members", s.members)
 		}
 		src.scheduled, src.met, src.logged = false, true, ""
-		return checkInterval
+		return l.cfg.Tick.Next(checkInterval)
 	case next == schedule:
 		src.backoff.Reset()
 		src.scheduled, src.met, src.due = true, false, time.Now().Add(src.backoff.Next())

@@ -246,6 +246,7 @@ type Config struct {
 	Defaults    outbound.Defaults
 	FeatureOf   func(name string) string // see outbound.Client
 	HoldTimeout time.Duration            // rpc_hold_timeout
+	Tick        retry.Tick
 	Limits      *config.Limits
 	RateLimited bool // limits.rpc_rate applies, which it does only on client agents
 	Log         *slog.Logger
@@ -266,7 +267,7 @@ func New(c Config, leader func() (rpc.Target, bool)) *Router {
 		r.Servers.allowsConsul, r.Servers.outage = true, new(outage)
 	}
 	r.Pool = &Pool{consul: transport.NewPool(c.DialConsul), datacenter: c.Datacenter, defaults: c.Defaults, featureOf: c.FeatureOf}
-	r.Pool.lictor = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels, ClientName: c.ClientName,
+	r.Pool.lictor = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels, ClientName: c.ClientName, Tick: c.Tick,
 		Dial: func(ctx context.Context, t rpc.Target) (net.Conn, error) {
 			return c.Dial(ctx, t.Datacenter, t.Address)
 		}})

@@ -53,6 +53,7 @@ type pendingCall struct {
 func newClientConn(p *Pool, entry *poolEntry, conn net.Conn, frames *frameReader) *clientConn {
 	c := &clientConn{pool: p, entry: entry, calls: map[uint64]*pendingCall{}, args: fairqueue.NewSemaphore(maxLargeArgs, 0)}
 	c.link = newLink(conn, frames, newSendQueue(conn, p.buffers), p.config.Keepalive, c)
+	c.link.shared = p.config.Tick
 	return c
 }
 

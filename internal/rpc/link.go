@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"lictor/internal/foundation/retry"
 )
 
 // An endpoint is the client or server logic on top of a link.
@@ -27,6 +29,7 @@ type link struct {
 	queue      *sendQueue
 	endpoint   endpoint
 	interval   time.Duration                 // keepalive interval
+	shared     retry.Tick                    // zero on a server's links, of which thousands must not tick at once
 	writerDone chan struct{}                 // closed when the writer goroutine has exited
 	received   atomic.Bool                   // whether data was read since the last tick
 	readSignal atomic.Pointer[chan struct{}] // closed and reset by the next read; nil if no ping is waiting
@@ -190,7 +193,7 @@ func (l *link) tick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err == nil {
-		l.timer.Reset(l.interval)
+		l.timer.Reset(l.shared.Next(l.interval))
 	}
 }
 

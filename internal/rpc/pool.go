@@ -37,6 +37,7 @@ type PoolConfig struct {
 	Idle        time.Duration // a connection without calls is closed after this time; default 2 min
 	Window      int           // bytes of stream messages buffered before the server must wait; default 256 KiB
 	MaxReply    int           // size limit in bytes for a response or stream message; default 256 MiB
+	Tick        retry.Tick    // aligns the keepalives
 }
 
 const (
