@@ -1,0 +1,94 @@
+package mesh
+
+import (
+	"context"
+	"flag"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
+	"lictor/internal/peering"
+)
+
+// meshReadTimeout keeps a cluster without a leader from delaying a deletion for the sake of a warning.
+const meshReadTimeout = 2 * time.Second
+
+// meshSwitch is the -mesh flag of generate-token and establish.
+type meshSwitch struct{ cli.Optional[bool] }
+
+func meshFlag(fs *flag.FlagSet) *meshSwitch {
+	m := new(meshSwitch)
+	fs.Var(cli.BoolValue(&m.Optional), "mesh", "Carry service mesh traffic, if the peer turns it on too. "+
+		"Default: the peering's current value, or the servers' peering.mesh_by_default for a new one.")
+	return m
+}
+
+// addTo puts the flag into a request body if it was given.
+func (m *meshSwitch) addTo(form map[string]any) map[string]any {
+	if m.IsSet {
+		form["Mesh"] = m.Value
+	}
+	return form
+}
+
+// verify fails if the flag was given and the peering has the other value, because agents before 0.9.0 ignore the field.
+func (m *meshSwitch) verify(ctx context.Context, c *cli.Console, cl *apiclient.Client, name string) error {
+	if !m.IsSet {
+		return nil
+	}
+	on, err := hasMesh(ctx, cl, name, url.Values{"consistent": {""}})
+	switch {
+	case err != nil:
+		c.Warnf("Warning: failed to confirm -mesh=%t, which agents before 0.9.0 ignore: %v\nCheck it with lictor peering list.\n", m.Value, err)
+	case on != m.Value:
+		return cli.Failf("The peering with %s is stored, but -mesh=%t had no effect: agents before 0.9.0 ignore it. "+
+			"Upgrade this agent and the servers, then repeat the command. Establishing again needs a new token.", name, m.Value)
+	}
+	return nil
+}
+
+// hasMesh reports whether this cluster has turned mesh traffic on for a peer. It reads the list, because an older agent drops the
+// field from a single peering.
+func hasMesh(ctx context.Context, cl *apiclient.Client, name string, query url.Values) (bool, error) {
+	var all []peering.Peering
+	err := cl.Get(ctx, "/v1/peerings", query, &all)
+	return slices.ContainsFunc(all, func(p peering.Peering) bool { return p.Mesh && strings.EqualFold(p.Name, name) }), err
+}
+
+// watchMeshDeletion returns a function to call once a peering is deleted. It warns if the peering had mesh traffic turned on.
+func watchMeshDeletion(ctx context.Context, c *cli.Console, cl *apiclient.Client, name string) (warn func()) {
+	ctx, cancel := context.WithTimeout(ctx, meshReadTimeout)
+	defer cancel()
+	on, _ := hasMesh(ctx, cl, name, nil) // the deletion reports its own errors
+	return func() {
+		if on {
+			c.Warnf("Warning: intentions and exports that name the peer %q remain, and apply to the next peer of that name. "+
+				"Remove them from the service-intentions and exported-services entries.\n", name)
+		}
+	}
+}
+
+// meshState says whether a peering carries mesh traffic.
+func meshState(p *peering.Peering) string {
+	switch {
+	case !p.Mesh:
+		return "off"
+	case !p.PeerMesh:
+		return "waiting for the peer"
+	}
+	return "on"
+}
+
+// addMeshColumn extends the table of "peering list", but only if a peering has mesh traffic turned on: scripts parse the columns.
+func addMeshColumn(table [][]string, all []peering.Peering) {
+	if !slices.ContainsFunc(all, func(p peering.Peering) bool { return p.Mesh }) {
+		return
+	}
+	table[0] = append(table[0], "Mesh")
+	for i := range all {
+		table[i+1] = append(table[i+1], meshState(&all[i]))
+	}
+}
