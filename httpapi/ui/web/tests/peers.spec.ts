@@ -10,6 +10,7 @@ async function startCluster(datacenter: string) {
     datacenter,
     primary_datacenter: datacenter,
     peering: { enabled: true },
+    connect: { enabled: true },
   });
   await agent.waitForNodes(1);
   return agent;
@@ -97,4 +98,36 @@ test('peer two clusters, browse an imported service and delete the peering', asy
   expect(await east.api('GET', '/v1/peering/west')).toBeNull();
   await open(`${west.url}/ui/dc2/peers/east`);
   await expect(page.getByRole('note')).toContainText('The other cluster deleted this peering');
+});
+
+test('turn mesh traffic on in both clusters', async ({ page, open }) => {
+  const row = (name: string) => page.locator('tbody tr').filter({ hasText: name });
+  const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
+  await west.api('DELETE', '/v1/peering/east');
+
+  await open(`${east.url}/ui/dc1/peers`);
+  await press('Generate token');
+  await page.getByLabel('Peer name').fill('west');
+  await page.getByLabel('Mesh traffic').selectOption('on');
+  await press('Generate');
+  const token = await page.getByLabel('Peering token').inputValue();
+  await press('Done');
+  await expect(row('west')).toContainText('Waiting for the peer');
+
+  await open(`${west.url}/ui/dc2/peers`);
+  await press('Establish peering');
+  await page.getByLabel('Peer name').fill('east');
+  await page.getByLabel('Peering token').fill(token);
+  await page.getByLabel('Mesh traffic').selectOption('on');
+  await press('Establish');
+  await expect(row('east').getByRole('cell')).toHaveText(['east', 'Active', 'On', 'dc1', /\d/, /\d/]);
+
+  await open(`${east.url}/ui/dc1/peers/west`);
+  await press('Generate new token');
+  await expect(page.getByRole('option', { name: 'Keep it on' })).toBeAttached();
+  await press('Generate');
+  await press('Done');
+  expect(await east.api('GET', '/v1/peering/west')).toMatchObject({ Mesh: true });
+  await press('Delete');
+  await expect(page.getByRole('dialog')).toContainText('apply to the next peer of that name');
 });

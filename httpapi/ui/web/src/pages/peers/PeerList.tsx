@@ -7,7 +7,7 @@ import { SearchTable } from '../../catalog/SearchTable';
 import { Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 import { EstablishDialog, TokenDialog } from './dialogs';
-import { StateBadge, type Peering } from './peerings';
+import { MeshBadge, StateBadge, type Peering } from './peerings';
 
 export function PeerList() {
   const query = useQuery<Peering[]>('/v1/peerings', { blocking: true });
@@ -38,6 +38,9 @@ export function PeerList() {
             columns={[
               { title: 'Peer', cell: (p) => <a href={href('peers', p.Name)}>{p.Name}</a> },
               { title: 'State', cell: (p) => <StateBadge state={p.State} /> },
+              ...(peerings.some((p) => p.Mesh)
+                ? [{ title: 'Mesh traffic', cell: (p: Peering) => <MeshBadge peering={p} /> }]
+                : []),
               { title: 'Remote datacenter', class: 'wide-only', cell: (p) => p.Remote.Datacenter },
               { title: 'Imported', class: 'end', cell: (p) => p.StreamStatus.ImportedServices?.length ?? 0 },
               { title: 'Exported', class: 'end', cell: (p) => p.StreamStatus.ExportedServices?.length ?? 0 },

@@ -13,11 +13,12 @@ import { Card, Facts, Page } from '../../components/Page';
 import { Empty, ErrorNotice, QueryState } from '../../components/States';
 import { toast } from '../../components/Toast';
 import { EstablishDialog, TokenDialog } from './dialogs';
-import { breadcrumbs, isDialer, StateBadge, StateNotice, type Peering } from './peerings';
+import { breadcrumbs, isDialer, MeshBadge, StateBadge, StateNotice, type Peering } from './peerings';
 import { ExportedServices, ImportedServices } from './PeerServices';
 
-async function remove(name: string) {
-  const detail = `This cluster and ${name} will lose the services that they import from each other. Peering again needs a new token.`;
+async function remove({ Name: name, Mesh }: Peering) {
+  let detail = `This cluster and ${name} will lose the services that they import from each other. Peering again needs a new token.`;
+  if (Mesh) detail += ` Intentions and exports that name ${name} remain, and apply to the next peer of that name.`;
   if (!(await confirmAction({ title: 'Delete peering?', detail, action: 'Delete' }))) return;
   await send(apiPath`/v1/peering/${name}`, { method: 'DELETE' });
   toast('Peering deleted');
@@ -33,6 +34,7 @@ function PeerDetails({ peering, tab }: { peering: Peering; tab?: string }) {
         <Facts
           facts={[
             ['State', <StateBadge state={peering.State} />],
+            ['Mesh traffic', <MeshBadge peering={peering} />],
             ['Remote datacenter', peering.Remote.Datacenter],
             ['Connection', isDialer(peering) ? 'Outbound' : 'Inbound'],
             [
@@ -72,7 +74,7 @@ export function PeerPage({ name, tab }: { name: string; tab?: string }) {
         peering && (
           <IfAllowed to={[['peering', 'write']]}>
             <button onClick={() => setRenewing(true)}>{isDialer(peering) ? 'Establish again' : 'Generate new token'}</button>
-            <button class="danger" onClick={() => run(() => remove(name))}>
+            <button class="danger" onClick={() => run(() => remove(peering))}>
               Delete
             </button>
           </IfAllowed>

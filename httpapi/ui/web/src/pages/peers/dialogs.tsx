@@ -5,7 +5,7 @@ import { useAction } from '../../api/useAction';
 import { warnIfRollbackEnds } from '../../app/upgrade';
 import { CopyButton } from '../../components/CopyButton';
 import { Dialog } from '../../components/Dialog';
-import { Form, TextField } from '../../components/Form';
+import { Form, Select, TextField } from '../../components/Form';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
 import type { Peering } from './peerings';
@@ -20,18 +20,21 @@ interface Props {
 
 interface FormProps extends Props {
   action: string;
-  onSubmit: (peer: { PeerName: string; Meta: Peering['Meta'] }) => Promise<void>;
+  onSubmit: (peer: { PeerName: string; Meta: Peering['Meta']; Mesh?: boolean }) => Promise<void>;
   children: ComponentChildren;
 }
 
 function PeerForm({ existing, taken, action, onSubmit, onClose, children }: FormProps) {
   const [name, setName] = useState(existing?.Name ?? '');
+  const [mesh, setMesh] = useState<'unset' | 'on' | 'off'>('unset');
   const { run, busy, error } = useAction();
+  const isRenewal = existing && existing.State !== 'TERMINATED';
+  const unset = isRenewal ? `Keep it ${existing.Mesh ? 'on' : 'off'}` : 'The servers’ default (peering.mesh_by_default)';
   async function submit() {
     const PeerName = name.trim();
     if (taken?.includes(PeerName))
       throw new Error(`Peer ${PeerName} already exists. Choose another name, or renew the peering on its page.`);
-    await onSubmit({ PeerName, Meta: existing?.Meta });
+    await onSubmit({ PeerName, Meta: existing?.Meta, Mesh: mesh === 'unset' ? undefined : mesh === 'on' });
   }
   return (
     <Form onSubmit={() => run(submit)}>
@@ -44,6 +47,16 @@ function PeerForm({ existing, taken, action, onSubmit, onClose, children }: Form
         onChange={setName}
       />
       {children}
+      <Select
+        label="Mesh traffic"
+        value={mesh}
+        onChange={setMesh}
+        options={[
+          ['unset', unset],
+          ['on', 'On, if the peer turns it on too'],
+          ['off', 'Off: service discovery only'],
+        ]}
+      />
       <ErrorNotice error={error} />
       <div class="row end">
         <button type="button" onClick={onClose}>

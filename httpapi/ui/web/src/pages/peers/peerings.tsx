@@ -11,6 +11,10 @@ export interface Peering {
   PeerServerAddresses?: string[];
   /** Dialed instead of PeerServerAddresses. */
   ManualServerAddresses?: string[];
+  /** This cluster has turned mesh traffic on. */
+  Mesh?: boolean;
+  /** So has the peer. */
+  PeerMesh?: boolean;
   Remote: { Datacenter: string };
   StreamStatus: {
     ImportedServices: string[] | null;
@@ -44,6 +48,11 @@ const states: Record<string, { title: string; tone: Tone; detail?: string }> = {
 
 export function StateBadge({ state }: { state: string }) {
   return <Badge tone={states[state]?.tone}>{states[state]?.title ?? state}</Badge>;
+}
+
+export function MeshBadge({ peering }: { peering: Peering }) {
+  if (!peering.Mesh) return <Badge>Off</Badge>;
+  return peering.PeerMesh ? <Badge tone="passing">On</Badge> : <Badge tone="info">Waiting for the peer</Badge>;
 }
 
 export function StateNotice({ state = '' }: { state?: string }) {
