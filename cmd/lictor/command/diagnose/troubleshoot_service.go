@@ -49,6 +49,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	d.syncFailures(self)
 	d.builtinProxies(ctx, name)
 	d.closedProxies(ctx, self, name)
+	d.peerUpstreams(ctx, name)
 	if len(instances) == 0 {
 		if registered {
 			return nil
