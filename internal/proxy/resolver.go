@@ -10,7 +10,7 @@ import (
 	"lictor/internal/mesh/configentry"
 )
 
-var errPeer = errors.New("mesh traffic to cluster peers is not supported")
+var errPeer = errors.New("the built-in proxy cannot call services of cluster peers: use Envoy")
 
 // A resolver builds the route of one upstream.
 type resolver struct {
