@@ -27,7 +27,7 @@ type fields = map[string]any
 var lictorOnly = map[reflect.Type]map[string]string{
 	reflect.TypeFor[kv.Entry]():                    {"TTL": "KV TTLs (the keys are exported and no longer expire)"},
 	reflect.TypeFor[catalog.Instance]():            {"Node": "", "Ports": "Named ports of services (the default port is exported)"},
-	reflect.TypeFor[catalog.Connect]():             {"SidecarService": ""},
+	reflect.TypeFor[catalog.Connect]():             {"SidecarService": "", "PeerMeta": ""},
 	reflect.TypeFor[catalog.Expose]():              {"Port": "Proxy.Expose.Port of services"},
 	reflect.TypeFor[session.Session]():             {"NullNodeChecks": "", "Agent": ""},
 	reflect.TypeFor[aclstore.AuthMethod]():         {"LoginKey": ""},

@@ -71,6 +71,9 @@ func fullState() []byte {
 	}
 	for _, r := range rows {
 		fill(reflect.ValueOf(r.row).Elem())
+		if v, ok := r.row.(*catalog.VirtualIP); ok {
+			v.Peer = "" // or it is not exported
+		}
 	}
 	for _, kind := range configentry.Kinds() {
 		entry := &configentry.Entry{Kind: kind, Name: "x", Text: "{}"}

@@ -62,7 +62,7 @@ func (s *source) handlers(out *encoder) map[string]rowHandler {
 		"nodes":                collect(&s.nodes),
 		"services":             collect(&s.services),
 		"checks":               collect(&s.checks),
-		"virtual-ips":          collect(&s.virtualIPs),
+		"virtual-ips":          visit(s.addVirtualIP),
 		"free-virtual-ips":     collect(&s.freeIPs),
 		"coordinates":          collect(&s.coordinates),
 		"sessions":             collect(&s.sessions),
@@ -93,6 +93,9 @@ func (s *source) handlers(out *encoder) map[string]rowHandler {
 		"quota-instances":      internal,
 		"peering-secrets":      internal,
 		"peering-identity":     internal,
+		"peering-routes":       internal,
+		"peer-meshes":          internal,
+		"peer-mesh-services":   internal,
 		"kv-history-usage":     internal,
 		"server-features":      internal,
 		"finalized-releases":   internal,
@@ -111,6 +114,15 @@ func (s *source) handlers(out *encoder) map[string]rowHandler {
 		"enrollment-hosts":    func([]byte) error { out.omitted["Enrolled hosts"]++; return nil },
 		"enrollment-tokens":   func([]byte) error { out.omitted["Join tokens"]++; return nil },
 		"enrollment-removals": internal,
+	}
+}
+
+// addVirtualIP frees the address of an imported service. Consul would take it for that of the local service with the same name.
+func (s *source) addVirtualIP(v *catalog.VirtualIP) {
+	if v.Peer == "" {
+		s.virtualIPs = append(s.virtualIPs, v)
+	} else {
+		s.freeIPs = append(s.freeIPs, &catalog.FreeVirtualIP{Number: v.Number})
 	}
 }
 

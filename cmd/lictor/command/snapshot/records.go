@@ -50,6 +50,7 @@ var kinds = map[string]string{"kvs": "KVS", "index": "Index", "nodes": "Register
 	"virtual-ips": "ServiceVirtualIP", "free-virtual-ips": "FreeVirtualIP", "maintenance-requests": "MaintenanceRequest",
 	"cluster-checks": "ClusterCheck", "cluster-digests": "ClusterDigest", "quotas": "Quota", "quota-keys": "QuotaUsage", "quota-instances": "QuotaUsage",
 	"peerings": "Peering", "peering-secrets": "PeeringSecrets", "peering-identity": "PeeringIdentity", "peer-services": "PeerService",
+	"peer-meshes": "PeerMesh", "peer-mesh-services": "PeerMeshService", "peering-routes": "PeeringRoute",
 	"health-history": "HealthHistory", "health-history-status": "HealthHistoryStatus", "health-history-groups": "HealthHistoryGroup", "health-history-series": "HealthHistorySeries",
 	"kv-history": "KVHistory", "kv-history-settings": "KVHistorySetting", "kv-history-usage": "KVHistoryUsage", "server-features": "ServerFeature",
 	"enrollment": "Enrollment", "enrollment-hosts": "EnrolledHost", "enrollment-tokens": "JoinToken", "enrollment-removals": "HostRemoval",
