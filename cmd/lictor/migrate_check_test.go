@@ -125,7 +125,8 @@ func TestMigrateCheckTrialImport(t *testing.T) {
 		t.Fatal(err)
 	}
 	address = fakeConsulAPI(t, "", map[string]any{"agent/self": `{}`, "snapshot": archive.String()})
-	if _, out, _ := invoke("migrate", "check", "-http-addr="+address); !strings.Contains(out, `BLOCKER The import would drop PeeringWrite "east"`) {
+	if _, out, _ := invoke("migrate", "check", "-http-addr="+address); !strings.Contains(out, `BLOCKER The import would drop PeeringWrite "east"`) ||
+		!strings.Contains(out, "all connected peers must move together") {
 		t.Error(out)
 	}
 }

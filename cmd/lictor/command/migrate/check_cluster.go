@@ -90,7 +90,7 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 	k.checkVersions()
 	k.checkStrictPermissions()
 	reportNames(k.block, legacyACLs, "Servers are in legacy ACL mode", "Finish the upgrade to the ACL system of Consul 1.4.")
-	reportNames(k.block, gatewayFederation, "Servers federate through mesh gateways", "Federate them directly, or follow \"Migrate with an outage\" in docs/operations/migrating.md.")
+	reportNames(k.block, gatewayFederation, "Servers federate through mesh gateways", gatewayFederationRemedy)
 	reportNames(k.warn, failed, "Agents have failed", "Restart or force-leave them. Nodes that do not rejoin after the cutover are deregistered.")
 	return nil
 }
@@ -148,7 +148,7 @@ func (k *clusterCheck) checkFeatures(ctx context.Context) error {
 		{"/v1/partitions", "admin partitions", "default", "Move their agents and data to the default partition and delete them."},
 		{"/v1/operator/segment", "network segments", "", "Move their agents to the default segment."},
 		{"/v1/operator/area", "network areas", "", "Delete them with consul operator area delete."},
-		{"/v1/peerings", "Consul's cluster peerings", "", "Lictor peers only with Lictor, and carries no mesh traffic between peers. Run consul peering delete, migrate both clusters, then peer them again."},
+		{"/v1/peerings", "Consul's cluster peerings", "", peeringRemedy},
 	} {
 		var items []any
 		err := k.client.Get(ctx, feature.path, nil, &items)
@@ -186,7 +186,7 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 	} else {
 		dropped, changed := inv.importNotes()
 		for _, record := range dropped {
-			k.block("The import would drop "+record, "Delete or replace it in Consul.")
+			k.block("The import would drop "+record, droppedRemedy(record))
 		}
 		for _, warning := range changed {
 			if k.federated && strings.Contains(warning, "legacy token") {
@@ -209,6 +209,7 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 		k.checkEnvoyVersions(k.envoyVersions)
 	}
 	k.checkDefaultDeny(inv)
+	k.checkPeerDenies(inv.peerDenies)
 	k.checkProxySettings(inv.unsupported)
 	k.checkDifferences(inv.differences)
 	k.checkKubernetesSync(inv)
@@ -216,6 +217,13 @@ func (k *clusterCheck) checkSnapshot(ctx context.Context) error {
 		k.checkWorkloads(inv)
 	}
 	return nil
+}
+
+func droppedRemedy(record string) string {
+	if strings.HasPrefix(record, consulsnap.Peering.String()) {
+		return peeringRemedy
+	}
+	return "Delete or replace it in Consul."
 }
 
 // checkKubernetesSync only warns: the nodes must stay in the catalog for lictor-k8s to take them over without a gap.

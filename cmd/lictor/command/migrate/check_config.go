@@ -8,8 +8,13 @@ import (
 	"lictor/agent/config"
 )
 
-// blockingKeys have no effect in Lictor, but a cluster that sets them depends on them.
-var blockingKeys = []string{"connect.enable_mesh_gateway_wan_federation", "primary_gateways", "segment", "segments"}
+// blockingKeys have no effect in Lictor, but a cluster that sets them depends on them. The values are the remedies.
+var blockingKeys = map[string]string{
+	"connect.enable_mesh_gateway_wan_federation": gatewayFederationRemedy, "primary_gateways": gatewayFederationRemedy,
+	"segment": segmentRemedy, "segments": segmentRemedy,
+}
+
+const segmentRemedy = "Stop using this feature in Consul, then remove the key."
 
 // checkConfig loads one agent's configuration as a Lictor agent would. It returns nil if there is no valid one.
 func (r *checkReport) checkConfig(paths []string) *config.Config {
@@ -33,8 +38,8 @@ func (r *checkReport) checkConfig(paths []string) *config.Config {
 	r.checkAgentChecks(loaded.Config)
 	for _, n := range loaded.NoEffect {
 		problem := fmt.Sprintf("Configuration key %s (%s) has no effect in Lictor.", n.Key, n.Feature)
-		if slices.Contains(blockingKeys, n.Key) {
-			r.block(problem, "Stop using this feature in Consul, then remove the key.")
+		if remedy, blocks := blockingKeys[n.Key]; blocks {
+			r.block(problem, remedy)
 		} else {
 			r.warn(problem, "Check that nothing depends on it. The key can stay.")
 		}

@@ -99,6 +99,7 @@ type inventory struct {
 	unsupported              unsupportedProxySettings
 	differences              behaviorDifferences
 	intentions               intentionCoverage
+	peerDenies               peerDenies
 }
 
 func newInventory() *inventory {
@@ -174,7 +175,9 @@ func (inv *inventory) readState(content io.Reader) error {
 func (inv *inventory) add(table string, row stateRow) error {
 	switch table {
 	case "config-entries":
-		if err := errors.Join(inv.unsupported.addConfigEntry(row), inv.differences.addConfigEntry(row), inv.intentions.addConfigEntry(row)); err != nil {
+		err := errors.Join(inv.unsupported.addConfigEntry(row), inv.differences.addConfigEntry(row), inv.intentions.addConfigEntry(row),
+			inv.peerDenies.addConfigEntry(row))
+		if err != nil {
 			return err
 		}
 	case "nodes":
@@ -217,7 +220,7 @@ func isKubernetesSyncNode(node stateRow) bool {
 
 func (inv *inventory) addObject(table string, row stateRow) error {
 	kind, compared := objectKinds[table]
-	if !compared {
+	if !compared || (table == "virtual-ips" && row.join("", "Peer") != "") { // nothing of a peer is migrated
 		return nil
 	}
 	o := object{name: row.join("/", kind.key...), created: row.index("CreateIndex"), modified: row.index("ModifyIndex")}

@@ -22,7 +22,8 @@ func TestEveryTableIsComparedOrExempt(t *testing.T) {
 		"connect-ca-root-use", "kv-history", "kv-history-settings", "kv-history-usage", "server-features", "finalized-releases", "required-releases",
 		"health-history", "health-history-status", "health-history-groups", "health-history-series", "replication-origins",
 		"enrollment", "enrollment-hosts", "enrollment-tokens", "enrollment-removals",
-		"peerings", "peering-secrets", "peering-identity", "peer-services", "cluster-checks", "cluster-digests", "quotas", "quota-keys", "quota-instances"}
+		"peerings", "peering-secrets", "peering-identity", "peer-services", "peer-meshes", "peer-mesh-services", "peering-routes",
+		"cluster-checks", "cluster-digests", "quotas", "quota-keys", "quota-instances"}
 	for _, table := range schema.Tables() {
 		if _, compared := objectKinds[table.Name()]; compared == slices.Contains(exempt, table.Name()) {
 			t.Errorf("table %s must be either in objectKinds or exempt", table.Name())
