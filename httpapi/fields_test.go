@@ -22,6 +22,7 @@ func TestEveryFieldOfServiceIsShown(t *testing.T) {
 			"CreateIndex":            "local registrations have no Raft index",
 			"ModifyIndex":            "local registrations have no Raft index",
 			"Connect.SidecarService": "the sidecar is a separate service",
+			"Connect.PeerMeta":       "local services are never imported",
 			"Proxy.MutualTLSMode":    "not in the response type of Consul's API",
 			"Proxy.Expose.Port":      "not in the response type of Consul's API",
 		},

@@ -228,17 +228,18 @@ func intentionRoutes(s *Server) []route {
 }
 
 func peeringRoutes(s *Server) []route {
+	const meshField = "`Mesh` turns [mesh traffic](../mesh/peering.md#turn-mesh-traffic-on-or-off) on or off for this cluster."
 	h := peeringHandler{s}
 	return []route{
 		on("/v1/peering/token", bind(post, h.token, spec.Operation{
-			Summary:    "Create a token with which another Lictor cluster can [establish a peering](../mesh/peering.md).",
+			Summary:    "Create a token with which another Lictor cluster can [establish a peering](../mesh/peering.md). " + meshField,
 			Permission: "`peering:write`.",
 			Features:   spec.Datacenter,
 			Request:    peering.Request{},
 			Response:   peeringToken{},
 		})),
 		on("/v1/peering/establish", bind(post, h.establish, spec.Operation{
-			Summary:    "Establish a peering with the `PeeringToken` of another cluster.",
+			Summary:    "Establish a peering with the `PeeringToken` of another cluster. " + meshField,
 			Permission: "`peering:write`.",
 			Features:   spec.Datacenter,
 			Request:    peering.Request{},

@@ -5660,7 +5660,7 @@ paths:
   /v1/peering/establish:
     post:
       description: |-
-        Establish a peering with the `PeeringToken` of another cluster.
+        Establish a peering with the `PeeringToken` of another cluster. `Mesh` turns [mesh traffic](../mesh/peering.md#turn-mesh-traffic-on-or-off) on or off for this cluster.
 
         Permission: `peering:write`.
       operationId: postPeeringEstablish
@@ -5685,7 +5685,7 @@ paths:
   /v1/peering/token:
     post:
       description: |-
-        Create a token with which another Lictor cluster can [establish a peering](../mesh/peering.md).
+        Create a token with which another Lictor cluster can [establish a peering](../mesh/peering.md). `Mesh` turns [mesh traffic](../mesh/peering.md#turn-mesh-traffic-on-or-off) on or off for this cluster.
 
         Permission: `peering:write`.
       operationId: postPeeringToken
@@ -7303,6 +7303,9 @@ components:
     CatalogConnect:
       properties:
         Native: {type: boolean}
+        PeerMeta:
+          $ref: '#/components/schemas/CatalogPeerMeta'
+          description: only in the connect rows of an imported service
         SidecarService: {$ref: '#/components/schemas/CatalogServiceDefinition'}
       type: object
     CatalogConnectDefinition:
@@ -7469,6 +7472,16 @@ components:
         Services:
           additionalProperties: {$ref: '#/components/schemas/CatalogInstance'}
           type: [object, "null"]
+      type: object
+    CatalogPeerMeta:
+      properties:
+        Protocol: {type: string}
+        SNI:
+          items: {type: string}
+          type: array
+        SpiffeID:
+          items: {type: string}
+          type: array
       type: object
     CatalogProxy:
       properties:
@@ -9459,6 +9472,9 @@ components:
           description: dialed instead of PeerServerAddresses
           items: {type: string}
           type: array
+        Mesh:
+          description: this cluster has turned mesh traffic on
+          type: boolean
         Meta:
           additionalProperties: {type: string}
           type: object
@@ -9470,6 +9486,7 @@ components:
         PeerID:
           description: the acceptor's ID for the peering; set only on the dialer
           type: string
+        PeerMesh: {description: so has the peer; computed on read, type: boolean}
         PeerServerAddresses:
           items: {type: string}
           type: array
@@ -9484,6 +9501,7 @@ components:
       type: object
     PeeringRequest:
       properties:
+        Mesh: {type: boolean}
         Meta:
           additionalProperties: {type: string}
           type: [object, "null"]

@@ -199,8 +199,9 @@ func (c *contract) certificates() {
 
 func (c *contract) peering() {
 	far := startServer(c.t, `node_name = "f1" datacenter = "far"`)
-	c.save("invitation", "PeeringToken", far.await(request{method: "POST", target: "/v1/peering/token", body: `{"PeerName": "near"}`}, "PeeringToken"))
-	c.do("POST /v1/peering/establish", `{"PeerName": "far", "PeeringToken": "$invitation", "Meta": {"env": "test"}}`)
+	invite := request{method: "POST", target: "/v1/peering/token", body: `{"PeerName": "near", "Mesh": true}`}
+	c.save("invitation", "PeeringToken", far.await(invite, "PeeringToken"))
+	c.do("POST /v1/peering/establish", `{"PeerName": "far", "PeeringToken": "$invitation", "Meta": {"env": "test"}, "Mesh": true}`)
 	c.do("POST /v1/peering/token", `{"PeerName": "other"}`)
 	c.awaitText("/v1/peering/far", "ACTIVE")
 	c.get("/v1/peerings", "/v1/peering/far", "/v1/internal/ui/exported-services?peer=far")
