@@ -248,6 +248,7 @@ func noteCases() []noteCase {
 		{"envoy-extensions", "web", entry("service-defaults", invalidPatch("outbound")), entry("service-defaults", invalidPatch("inbound"))},
 		{"envoy-extensions", "n1/p", proxyWithExtension(lua), proxyWithExtension(extensionOf("wasm", ""))},
 		{"lua-forged-header", "web", entry("service-defaults", lua), entry("service-defaults", extensionOf("ext-authz", ""))},
+		{"peer-mesh", "partner", route(peerings, peer), fixture{}},
 		{"authorizer-service", "n1/p", proxyWithExtension(extensionOf("ext-authz", "")), proxyWithExtension(lua)},
 		{"gateway-failover", "web", entry("service-resolver", `"Failover":{"*":{}}`), entry("service-resolver", `"Failover":null`)},
 
