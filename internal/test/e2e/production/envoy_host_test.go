@@ -154,15 +154,19 @@ func (h *meshHost) startEnvoy(command string) {
 	if m := adminFlag.FindStringSubmatch(command); m != nil {
 		admin = m[1]
 	}
-	flags := "-service-identity=" + proxy[1]
-	if kind := proxy[2]; kind != "" {
+	token := ""
+	switch kind := proxy[2]; {
+	case strings.HasPrefix(command, "CONSUL_HTTP_TOKEN="): // the page has created the token
+	case kind != "":
 		policy := kind + "-gateway-" + datacenterName(h.host.addr)
 		h.run(fmt.Sprintf(`lictor acl policy create -name=%s -rules='node_prefix "" { policy = "read" } %s'`, policy, gatewayRules[kind]))
 		h.await("the policy is replicated", "lictor acl policy read -name="+policy, policy)
-		flags = "-policy-name=" + policy
+		token = h.createToken("-policy-name=" + policy)
 		command += " -grpc-addr=https://localhost:8503"
+	default:
+		token = h.createToken("-service-identity=" + proxy[1])
 	}
-	envoy := proccluster.StartProcess(h, "Envoy "+proxy[0], h.bash(h.createToken(flags), "-c", "exec "+command+" -- --concurrency 1 --log-level warn"))
+	envoy := proccluster.StartProcess(h, "Envoy "+proxy[0], h.bash(token, "-c", "exec env "+command+" -- --concurrency 1 --log-level warn"))
 	get := func(path string) (string, error) { return h.command("curl", "-qfsS", admin+path).Run() }
 	proccluster.Must(h, envoy.Await(proccluster.Timeout, proccluster.Every(250*time.Millisecond, func() error {
 		_, err := get("/ready")
