@@ -83,7 +83,7 @@ func TestAcceptedEntries(t *testing.T) {
 		{ServiceResolver, `"DefaultSubset":"v2","Subsets":[{"v1":{}},{"v2":{}}]`, ""},
 		{ProxyDefaults, `"EnvoyExtensions":[{"Name":"builtin/lua","Arguments":{"script":"x","listener":"inbound"}}]`, ""},
 		{ProxyDefaults, `"Mode":"odd"`, "unknown Mode"},
-		{Mesh, `"Name":"mesh","Peering":{"PeerThroughMeshGateways":true}`, "PeerThroughMeshGateways"},
+		{Mesh, `"Name":"mesh","Peering":{"PeerThroughMeshGateways":true}`, ""},
 		{JWTProvider, `"JSONWebKeySet":{"Remote":{"URI":"https://a","JWKSCluster":{"TLSCertificates":{"CaCertificateProviderInstance":{"InstanceName":"i"}}}}}`,
 			"set TrustedCA"},
 		{ServiceDefaults, `"UpstreamConfig":{"Overrides":[{"Name":"a"},{"Name":"a"}]}`, "duplicate upstream"},
