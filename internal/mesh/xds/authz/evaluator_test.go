@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 )
 
@@ -43,6 +44,8 @@ func (e evaluator) principal(p *rbacv3.Principal) bool {
 		return !e.principal(id.NotId)
 	case *rbacv3.Principal_Metadata:
 		return e.claim(id.Metadata)
+	case *rbacv3.Principal_Header:
+		return e.header(id.Header)
 	}
 	return e.text(p.GetAuthenticated().PrincipalName, e.spiffeID)
 }
@@ -62,7 +65,10 @@ func (e evaluator) permission(p *rbacv3.Permission) bool {
 	case *rbacv3.Permission_UrlPath:
 		return e.text(rule.UrlPath.GetPath(), e.path)
 	}
-	header := p.GetHeader()
+	return e.header(p.GetHeader())
+}
+
+func (e evaluator) header(header *routev3.HeaderMatcher) bool {
 	value, present := e.headers[header.Name]
 	if header.GetPresentMatch() {
 		return present != header.InvertMatch

@@ -31,14 +31,7 @@ func TestRulesFollowIntentionPrecedence(t *testing.T) {
 		for range 30 {
 			c := intentionmodel.RandomCall(r)
 			trustDomain, datacenter := intentionmodel.Pick(r, "old.consul", "new.consul"), intentionmodel.Pick(r, "dc1", "dc2")
-			e := evaluator{
-				spiffeID: ca.ServiceID(trustDomain, datacenter, c.Source).String(),
-				path:     c.Path, headers: map[string]string{":method": c.Method}, compiled: compiled,
-				metadata: map[string]string{"jwt_payload_" + c.Provider + "/iss": c.Provider, "jwt_payload_" + c.Provider + "/user/role": c.Role},
-			}
-			if c.Team != "" {
-				e.headers["team"] = c.Team
-			}
+			e := request(c, ca.ServiceID(trustDomain, datacenter, c.Source).String(), "", compiled)
 			if got := e.allows(rules); got != model.Allows(http, c) {
 				t.Fatalf("seed %d, HTTP %t: allowed = %t for %+v as %s under %s", seed, http, got, c, e.spiffeID, model)
 			}
