@@ -36,7 +36,8 @@ type gatewayServer struct {
 	signer *ca.Signer
 	stream acl.Authorizer // the token of the xDS stream
 
-	registeredMode string // the mesh gateway mode in the gateway's registration
+	registeredMode string             // the mesh gateway mode in the gateway's registration
+	upstreams      []catalog.Upstream // if the proxy is a sidecar of web
 
 	olderRelease atomic.Bool // the server lacks topology.MeshServicesQuery
 	listedNames  atomic.Bool // it has served that query
@@ -132,6 +133,9 @@ func (s *gatewayServer) watch(kind, proxyConfig string) func() *proxystate.Snaps
 	gateway := &catalog.Instance{Kind: kind, Service: "gw", Port: 8443, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "192.0.2.9", Port: 443}}}
 	s.check(json.Unmarshal([]byte("{"+proxyConfig+"}"), &gateway.Proxy.Config))
 	gateway.Proxy.MeshGateway.Mode = s.registeredMode
+	if kind == catalog.ConnectProxy {
+		gateway.Proxy.DestinationServiceName, gateway.Proxy.LocalServicePort, gateway.Proxy.Upstreams = "web", 8080, s.upstreams
+	}
 	manager := proxystate.NewManager(proxystate.Options{
 		Views: s.views, Caller: s, Log: slog.New(slog.DiscardHandler), Leaf: gatewayLeaf,
 		Local: func(string) (proxystate.Registration, <-chan struct{}) {

@@ -102,10 +102,6 @@ func TestSidecar(t *testing.T) {
 		}, want: []string{"exposed_path_up...127.0.0.1,prefix_len:8...192.0.2.5,prefix_len:32"}, absent: []string{"address_prefix:::1"}},
 		"fetch timeout": {proxy: `{"Config":{"xds_fetch_timeout_ms":99000},` + dbUpstream[1:], entries: []string{httpDefaults, `{"Kind":"service-router","Name":"db"}`},
 			want: []string{"cluster{name:db...eds_config:{ads:{},initial_fetch_timeout:99s", "listener{name:db...rds:{config_source:{ads:{},initial_fetch_timeout:99s"}},
-		"peer upstream": {proxy: `{"Upstreams":[{"DestinationName":"db","DestinationPeer":"east","LocalBindPort":9191}]}`,
-			want: []string{`peer "east"`}, absent: []string{"{name:db", "192.0.2.1"}},
-		"peer failover": {proxy: dbUpstream, entries: []string{`{"Kind":"service-resolver","Name":"db","Failover":{"*":{"Targets":[{"Peer":"east"}]}}}`},
-			want: []string{"aggregate", "endpoints{cluster_name:failover-target~0...192.0.2.1", "~1~db.default.dc1.internal.td,endpoints:[{}]"}},
 		"permissive":                {proxy: `{"Mode":"transparent","MutualTLSMode":"permissive"}`, want: []string{"destination_port:8080...permissive_public_listener"}},
 		"permissive in direct mode": {proxy: `{"MutualTLSMode":"permissive"}`, want: []string{"requires transparent"}, absent: []string{"permissive_public"}},
 		"shared virtual IP": {proxy: `{"Mode":"transparent","Upstreams":[{"DestinationName":"a"},{"DestinationName":"b"}]}`, change: func(s *proxystate.Snapshot) {
