@@ -2,6 +2,7 @@ package resources
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/mesh/xds/authz"
 	"lictor/internal/peering"
@@ -22,7 +24,7 @@ func (g meshGateway) addExports() (chains []*listenerv3.FilterChain) {
 	for _, s := range g.snap.MeshGateway.Peering.Exports {
 		var added []*listenerv3.FilterChain
 		add := func() error {
-			g.addChain(s.Upstream, upstreamConfig{Limits: g.snap.MeshGateway.Limits})
+			g.addChain(g.withMatchableTargets(s.Upstream), upstreamConfig{Limits: g.snap.MeshGateway.Limits})
 			if g.endpointsOnly {
 				return nil
 			}
@@ -46,6 +48,25 @@ func (g meshGateway) addExports() (chains []*listenerv3.FilterChain) {
 		chains = append(chains, filterChain(matchSNI(nameSet{}.claim(names)...), g.closedFilters()...))
 	}
 	return chains
+}
+
+// withMatchableTargets removes the endpoints of an HTTP chain's targets whose clusters addExports cannot close, because Envoy rejects a
+// "*" inside a server name. A failover's clusters are named after its first target.
+func (g meshGateway) withMatchableTargets(u *proxystate.Upstream) *proxystate.Upstream {
+	for _, key := range slices.Sorted(maps.Keys(u.Chain.Nodes)) {
+		r := u.Chain.Nodes[key].Resolver
+		if r == nil || u.WithoutTLS || !strings.Contains(u.Chain.Targets[r.Target].Name, "*") {
+			continue
+		}
+		g.warnf(`peers cannot reach service %q: remove the "*" from its name`, u.Chain.Targets[r.Target].Service)
+		changed := *u
+		changed.Targets = maps.Clone(u.Targets)
+		for _, id := range append([]string{r.Target}, configentry.OrZero(r.Failover).Targets...) {
+			changed.Targets[id] = proxystate.Target{}
+		}
+		u = &changed
+	}
+	return u
 }
 
 // exportChain passes TCP through to the sidecar, which verifies the peer. For HTTP, the gateway does that, and applies the routes.

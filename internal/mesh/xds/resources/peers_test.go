@@ -115,3 +115,10 @@ func TestMeshGatewayForPeers(t *testing.T) {
 		t.Errorf("the gateway has an invalid address, or that of the newer peering:\n%s", text)
 	}
 }
+
+// No filter chain can match a server name with a "*" inside, so the SNI of any caller could select such a cluster.
+func TestExportedTargetWithAsteriskHasNoEndpoints(t *testing.T) {
+	snap := exportingGateway(t, `{"Kind":"service-router","Name":"api","Routes":[{"Match":{"HTTP":{"PathPrefix":"/a"}},"Destination":{"Service":"a*b"}}]}`)
+	requireLines(t, snap, "endpoints{cluster_name:exported~a*b.default.dc1.internal.td,endpoints:[{}]}", "endpoints{cluster_name:exported~api...192.0.2.1",
+		`peers cannot reach service "a*b"`)
+}
