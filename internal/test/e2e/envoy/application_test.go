@@ -3,6 +3,7 @@
 package envoy
 
 import (
+	"bufio"
 	"context"
 	"io"
 	"net"
@@ -20,7 +21,7 @@ import (
 // An application echoes what it receives. It returns a request header X-Name as Seen-X-Name.
 type application struct {
 	port   int
-	served atomic.Int64 // HTTP requests, unary gRPC calls or TCP connections
+	served atomic.Int64 // HTTP requests, unary gRPC calls or TCP connections that sent data
 }
 
 // startApplication serves a protocol of service-defaults until the test ends. With "http", it also accepts WebSockets.
@@ -56,10 +57,13 @@ func (a *application) serveTCP(l net.Listener) {
 		if err != nil {
 			return
 		}
-		a.served.Add(1)
 		go func() { // returns when the proxy exits
 			defer conn.Close()
-			io.Copy(conn, conn)
+			reader := bufio.NewReader(conn)
+			if _, err := reader.Peek(1); err == nil { // Envoy also connects for each TCP check of the sidecar
+				a.served.Add(1)
+				io.Copy(conn, reader)
+			}
 		}()
 	}
 }
