@@ -26,6 +26,8 @@ type pod struct {
 	envoy    *envoyproc.Envoy
 	app      *application
 	upstream string // the address at which web reaches api
+
+	upstreamPeer string // where that api is; the default is this cluster
 }
 
 func (p *pod) dial(string) (net.Conn, error) { return net.Dial("tcp", p.upstream) }
@@ -48,7 +50,7 @@ func (c *podCluster) addToCatalog(through *proccluster.Agent, service string, p 
 	proxy := object{"DestinationServiceName": service, "DestinationServiceID": service + "-0", "LocalServicePort": p.app.port}
 	if service == "web" {
 		port := testport.Reserve(c.t)
-		p.upstream, proxy["Upstreams"] = loopback(port), []object{{"DestinationName": "api", "LocalBindPort": port}}
+		p.upstream, proxy["Upstreams"] = loopback(port), []object{{"DestinationName": "api", "DestinationPeer": p.upstreamPeer, "LocalBindPort": port}}
 	}
 	for _, s := range []object{
 		{"Service": service, "ID": service + "-0", "Port": p.app.port},
