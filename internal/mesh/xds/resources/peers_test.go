@@ -122,3 +122,25 @@ func TestExportedTargetWithAsteriskHasNoEndpoints(t *testing.T) {
 	requireLines(t, snap, "endpoints{cluster_name:exported~a*b.default.dc1.internal.td,endpoints:[{}]}", "endpoints{cluster_name:exported~api...192.0.2.1",
 		`peers cannot reach service "a*b"`)
 }
+
+// Several upstreams can lead to one imported service, for example by DestinationPeer and by a redirect.
+func TestImportedClusterIsSharedOnlyIfEqual(t *testing.T) {
+	snap := sidecarSnapshot(t, `{"Upstreams":[{"DestinationName":"a","LocalBindPort":1},{"DestinationName":"same","LocalBindPort":2},
+		{"DestinationName":"rpc","LocalBindPort":3},{"DestinationName":"local","LocalBindPort":4}]}`,
+		`{"Kind":"service-defaults","Name":"rpc","Protocol":"grpc"}`, `{"Kind":"service-defaults","Name":"local","MeshGateway":{"Mode":"local"}}`)
+	remote, local := proxystate.EndpointKey{Peer: "west", Service: "api"}, proxystate.EndpointKey{MeshGateways: true}
+	snap.Endpoints[remote], snap.Endpoints[local] = instanceAt("192.0.2.7", catalog.Passing), instanceAt("192.0.2.8", catalog.Passing)
+	for _, u := range snap.Upstreams {
+		for id, target := range u.Chain.Targets {
+			target.Service, target.Name, target.Imported = "api", "api.default.west.external.wtd", true
+			located := proxystate.Target{Instances: remote, Peer: &proxystate.PeerTarget{TrustedPeer: trustedWest(), PeerMeta: &catalog.PeerMeta{SNI: []string{"sni"}}}}
+			if target.MeshGateway.Mode == "local" {
+				located.Gateways = local
+			}
+			u.Targets[id] = located
+		}
+	}
+	requireLines(t, snap, "listener{name:a:...cluster:api.default.west.external.wtd}", "listener{name:same:...cluster:api.default.west.external.wtd}",
+		"routes{name:rpc...cluster:api.default.west.external.wtd~api~http2}", "cluster{name:api.default.west.external.wtd~api~http2,...http2_protocol_options",
+		"listener{name:local:...cluster:api.default.west.external.wtd~api~local}", "endpoints{cluster_name:api.default.west.external.wtd~api~local,...192.0.2.8")
+}

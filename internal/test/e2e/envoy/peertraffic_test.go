@@ -43,6 +43,8 @@ func TestPeerCallers(t *testing.T) {
 	p := startPeering(t, peerOptions{})
 	p.west.gateway = p.west.startGateway("mesh")
 	p.run("names_of_Consul", checkConsulNames)
+	p.run("two_upstreams_to_one_service", checkUpstreamsDiffer)
+	p.run("capital_name", checkCapitalName)
 	p.run("redirect_split_and_failover", checkChainsToPeer)
 	p.run("ingress_obeys_mode", checkIngressToPeer)
 	p.run("transparent_proxy", checkTransparentProxy)
@@ -69,6 +71,24 @@ func toEast(service string) object { return object{"Service": service, "Peer": "
 
 func failover(targets ...object) object {
 	return object{"Failover": object{"*": object{"Targets": targets}}}
+}
+
+// The redirect has no protocol and the mode remote, and the other upstream has gRPC and the mode local.
+func checkUpstreamsDiffer(t *testing.T, p peering) {
+	p.west.write("service-resolver", "raw", object{"Redirect": toEast("rpc")})
+	local := with(peerUpstreams("east", "rpc")[0], object{"MeshGateway": object{"Mode": "local"}})
+	web := caller(p.west.startSidecar(instance{service: "web", upstreams: append(upstreams("raw"), local)}).dial)
+	awaitAllowed(t, web.to("raw"), grpcCalls())
+	p.west.awaitIncrease(p.west.gateway.Envoy, func() { awaitAllowed(t, web, grpcCalls()) }, `^cluster\.rpc\..*\.external\..*\.upstream_cx_total$`)
+}
+
+// Envoy lowercases the SNI by which both gateways route.
+func checkCapitalName(t *testing.T, p peering) {
+	p.east.admit("Shop")
+	p.east.exportToWest("Shop")
+	p.east.launchSidecar(instance{service: "Shop"})
+	local := with(peerUpstreams("east", "Shop")[0], object{"MeshGateway": object{"Mode": "local"}})
+	awaitAllowed(t, caller(p.west.startSidecar(instance{service: "web", upstreams: []object{local}}).dial).to("Shop"), httpRequests())
 }
 
 func checkChainsToPeer(t *testing.T, p peering) {
