@@ -33,6 +33,7 @@ import (
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/mesh/topology"
 	"lictor/internal/peering"
+	"lictor/internal/peering/peermesh"
 	"lictor/internal/quota"
 	"lictor/internal/quota/manager"
 	"lictor/internal/replicator"
@@ -486,6 +487,16 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(peering.TokenMethod, peering.Request{PeerName: "far"}))
 	add(method(peering.EstablishMethod, peering.Request{PeerName: "far"}))
 	add(method(peering.DeleteMethod, "far"))
+	add(method(peering.MeshTokenMethod, peering.Request{PeerName: "far", Mesh: new(true)}))
+	add(method(peering.MeshEstablishMethod, peering.Request{PeerName: "far", Mesh: new(true)}))
+	add(query(peermesh.PeersQuery, struct{}{}))
+	add(query(peermesh.ImportsQuery, struct{}{}))
+	add(query(peermesh.ImportQuery, peermesh.Name{Peer: "far", Service: "secret-far"}))
+	add(query(peermesh.GatewaysQuery, "far"))
+	add(query(peermesh.ExportsQuery, struct{}{}))
+	add(query(peermesh.CallersQuery, "secret-service"))
+	add(query(peermesh.RoutesQuery, struct{}{}))
+	add(query(catalog.PeerQuery(catalog.VirtualAddressQuery), catalog.VirtualAddress{Service: "secret-far", Peer: "far"}))
 	add(query(catalog.PeerQuery(catalog.NodesQuery), catalog.Nodes{Peer: "far"}))
 	add(query(catalog.PeerQuery(catalog.NodeQuery), catalog.OnNode{Node: "secret-far", Peer: "far"}))
 	add(query(catalog.PeerQuery(catalog.NodeServicesQuery), catalog.OnNode{Node: "secret-far", Peer: "far"}))

@@ -297,6 +297,11 @@ func (r *aclAgent) fillLargeState() (session string) {
 		hosts[i] = enrollment.Host{Node: fmt.Sprint("n", i), Role: enrollment.RoleClient}
 	}
 	r.storeAgentCA(hosts...)
+	imported := make([]string, largeTable)
+	for i := range imported {
+		imported[i] = fmt.Sprint("s", i)
+	}
+	importSecretService(r.t, r.server.Raft, imported...)
 	r.must("PUT", "/v1/kv-history/settings/big", "{}")
 	r.must("PUT", "/v1/catalog/register", `{"Node": "big", "Address": "127.0.0.1"}`)
 	r.must("POST", "/v1/query", `{"Name": "big", "Service": {"Service": "big"}}`)

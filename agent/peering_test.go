@@ -1,19 +1,23 @@
 package agent
 
 import (
+	"strings"
 	"testing"
 
 	"lictor/catalog"
 	"lictor/catalog/summary"
 	"lictor/internal/peering"
+	"lictor/internal/peering/peermesh"
+	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
-// importSecretService stores the peering "far" with one imported instance.
-func importSecretService(t testing.TB, log state.Log) {
+// importSecretService stores the peering "far" with one imported instance, and the mesh services "secret-far" and more.
+func importSecretService(t testing.TB, log state.Log, more ...string) {
 	t.Helper()
 	hash := peering.Hash("x")
-	for _, c := range []state.Command{&peering.Offer{ID: "id", Name: "far", TokenHash: hash}, &peering.Redeem{ID: "id", TokenHash: hash, StreamHash: hash}} {
+	offer := &peering.Offer{ID: "id", Name: "far", TokenHash: hash, Mesh: new(true)}
+	for _, c := range []state.Command{offer, &peering.Redeem{ID: "id", TokenHash: hash, StreamHash: hash}} {
 		if _, err := log.Apply(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
@@ -23,14 +27,20 @@ func importSecretService(t testing.TB, log state.Log) {
 		t.Fatal(err)
 	}
 	put := []*peering.Instance{{Node: "secret-far", Service: "secret-far", ID: "secret-far", Status: catalog.Passing}}
-	if _, err := log.Apply(t.Context(), &peering.Import{ID: "id", Stream: p.(*peering.Peering).Stream, Put: put}); err != nil {
+	mesh := &peering.MeshImport{HasPeer: true, Trust: &catalog.PeerTrust{TrustDomains: []string{"secret.consul"}},
+		Gateways: []catalog.PeerGateway{{Node: "secret-far", Status: catalog.Passing}}}
+	for _, name := range append(more, "secret-far") {
+		mesh.Put = append(mesh.Put, catalog.PeerService{Service: name, Protocol: "tcp"})
+	}
+	if _, err := log.Apply(t.Context(), &peering.Import{ID: "id", Stream: p.(*peering.Peering).Stream, Put: put, Mesh: mesh}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func (r *aclAgent) addPeeringRequirements(d *callTable) {
 	importSecretService(d.t, r.server.Raft)
-	r.must("PUT", "/v1/config", `{"Kind": "exported-services", "Name": "default", "Services": [{"Name": "secret-export", "Consumers": [{"Peer": "far"}]}]}`)
+	r.must("PUT", "/v1/config", `{"Kind": "exported-services", "Name": "default", "Services": [{"Name": "secret-export", "Consumers": [{"Peer": "far"}]},
+		{"Name": "secret-service", "Consumers": [{"Peer": "far"}]}]}`)
 	const read, write = `peering = "read"`, `peering = "write"`
 	addQuery(d, peering.ListQuery, struct{}{}, requirement{rules: read, insufficient: `peering = "deny" operator = "write"`})
 	addQuery(d, peering.ExportedQuery, "far", requirement{rules: `service "secret-export" { policy = "read" }`, insufficient: write, shows: "secret-export"})
@@ -47,4 +57,46 @@ func (r *aclAgent) addPeeringRequirements(d *callTable) {
 	addQuery(d, catalog.PeerQuery(catalog.ServiceChecksQuery), catalog.ServiceChecks{Service: "secret-far", Peer: "far"}, imported)
 	addQuery(d, catalog.PeerQuery(catalog.ChecksInStateQuery), catalog.ChecksInState{State: "any", Peer: "far"}, imported)
 	addQuery(d, catalog.PeerQuery(summary.NodesQuery), summary.NodesRequest{Peer: "far"}, imported)
+	addPeerMeshRequirements(d, imported)
+}
+
+func addPeerMeshRequirements(d *callTable, imported requirement) {
+	const read, write, proxy = `peering = "read"`, `peering = "write"`, `service "any" { policy = "write" } `
+	const reader = `service_prefix "" { policy = "read" } peering = "write" mesh = "write"`
+	addMethod(d, peering.MeshTokenMethod, peering.Request{PeerName: "-"}, requirement{rules: write, insufficient: read, fails: "not a valid peer name"})
+	addMethod(d, peering.MeshEstablishMethod, peering.Request{PeerName: "a", PeeringToken: "!"},
+		requirement{rules: write, insufficient: read, fails: "failed to decode"})
+	addQuery(d, peermesh.PeersQuery, struct{}{}, requirement{rules: proxy, insufficient: reader})
+	addQuery(d, peermesh.GatewaysQuery, "far", requirement{rules: proxy, insufficient: reader})
+	addQuery(d, peermesh.ImportsQuery, struct{}{}, imported)
+	addQuery(d, peermesh.ImportQuery, peermesh.Name{Peer: "far", Service: "secret-far"}, imported)
+	addQuery(d, peermesh.ExportsQuery, struct{}{},
+		requirement{rules: proxy + `service "secret-service" { policy = "read" }`, insufficient: proxy, shows: "secret-service"})
+	addQuery(d, peermesh.CallersQuery, "secret-service", requirement{rules: `service "secret-service" { policy = "write" }`, insufficient: proxy + reader})
+	addQuery(d, peermesh.RoutesQuery, struct{}{}, requirement{rules: read, insufficient: proxy + `mesh = "write"`})
+	imported.shows = "240."
+	addQuery(d, catalog.PeerQuery(catalog.VirtualAddressQuery), catalog.VirtualAddress{Service: "secret-far", Peer: "far"}, imported)
+}
+
+func TestConnectRowsOfAPeerNeedPermission(t *testing.T) {
+	r := newACLAgent(t)
+	importSecretService(t, r.server.Raft)
+	const all = `service_prefix "" { policy = "read" } node_prefix "" { policy = "read" } `
+	health := catalog.ServiceHealth{Service: "secret-far", Connect: true, Peer: "far", Imported: true, FilterDenied: true}
+	d := &callTable{t: t, all: map[string]encodedCall{}}
+	addQuery(d, catalog.ServiceHealthQuery, health, requirement{})
+	addQuery(d, catalog.ServiceNodesQuery, catalog.ServiceNodes{Service: "secret-far", Connect: true, Peer: "far", Imported: true}, requirement{})
+	for rules, visible := range map[string]bool{
+		all:                                      true,
+		all + `service "db" { policy = "deny" }`: false,
+		`service "secret-far" { policy = "read" } node_prefix "" { policy = "read" }`: false, // that rule is about a local service
+		`service "web" { policy = "write" } ` + all:                                   true,
+	} {
+		token, _ := r.token(rules, 0)
+		for name, call := range d.all {
+			if text, err := r.incoming(token, name, &call, rpc.Peer{}); err != nil || strings.Contains(text, "secret-far-sidecar-proxy") != visible {
+				t.Errorf("%s with %s: want visible: %t, got %s, %v", name, rules, visible, text, err)
+			}
+		}
+	}
 }

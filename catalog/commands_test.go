@@ -159,7 +159,7 @@ func TestVirtualAddresses(t *testing.T) {
 	expect := func(want map[string]string) {
 		t.Helper()
 		for service, address := range want {
-			got, _, _ := s.VirtualAddress(s.log.DB().Read(), allow, &VirtualAddress{service})
+			got, _, _ := s.VirtualAddress(s.log.DB().Read(), allow, &VirtualAddress{Service: service})
 			if got != address {
 				t.Errorf("%s has %q, want %q", service, got, address)
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/netip"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -135,7 +136,7 @@ func (m *memory) Address(_ context.Context, scope *Scope, addr netip.Addr) (Resu
 }
 
 func (m *memory) Virtual(_ context.Context, scope *Scope, service string) (Result[netip.Addr], error) {
-	return lookupResult(m, scope, func() netip.Addr { return m.virtual[service] })
+	return lookupResult(m, scope, func() netip.Addr { return m.virtual[path.Join(scope.Peer, service)] })
 }
 
 func (m *memory) Query(context.Context, *Scope, QueryRequest) (Result[*QueryResult], error) {

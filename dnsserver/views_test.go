@@ -15,7 +15,7 @@ import (
 
 // TestCatalog queries a real catalog through its views.
 func TestCatalog(t *testing.T) {
-	log, err := state.NewLocal(10, catalog.Tables()...)
+	log, err := state.NewLocal(10, append(catalog.Tables(), catalog.PeerMeshTables()...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,6 +32,7 @@ func TestCatalog(t *testing.T) {
 	view.Handle(views, catalog.PeerQuery(catalog.NodeQuery), service.Node)
 	view.Handle(views, catalog.AddressQuery, service.AtAddress)
 	view.Handle(views, catalog.VirtualAddressQuery, service.VirtualAddress)
+	view.Handle(views, catalog.PeerQuery(catalog.VirtualAddressQuery), service.VirtualAddress)
 	token := ""
 	s := New(Config{Lookup: FromViews(views, "n1", nil), Datacenter: "dc1", Settings: Defaults(), Token: func() string { return token }})
 	defer s.Stop()
@@ -75,7 +76,11 @@ func TestCatalog(t *testing.T) {
 	expect("web.service.far.peer.consul", "A", missing...)
 	tx := log.DB().Write(1000)
 	catalog.PutPeerEntry(tx, "far", &catalog.Entry{Node: &catalog.Node{Node: "n1", Address: "10.8.0.1"}, Service: &catalog.Instance{Node: "n1", ID: "web", Service: "web", Port: 81}})
+	catalog.PutPeerService(tx, catalog.PeerService{Peer: "far", Service: "web"})
 	tx.Commit()
+	expect("web.virtual.far.consul", "A", "NOERROR aa", "A web.virtual.far.consul. 0 IN A 240.0.0.2")
+	expect("web.virtual.far.peer.consul", "A", "NOERROR aa", "A web.virtual.far.peer.consul. 0 IN A 240.0.0.2")
+	expect("web.virtual.other.consul", "A", "NOERROR aa")
 	expect("web.service.far.peer.consul", "SRV", "NOERROR aa", "A web.service.far.peer.consul. 0 IN SRV 1 1 81 n1.node.far.peer.consul.", "X n1.node.far.peer.consul. 0 IN A 10.8.0.1")
 	expect("n1.node.far.peer.consul", "A", "NOERROR aa", "A n1.node.far.peer.consul. 0 IN A 10.8.0.1")
 	expect("n2.node.far.peer.consul", "A", missing...)
@@ -84,6 +89,7 @@ func TestCatalog(t *testing.T) {
 	expect("web.service.consul", "A", missing...)
 	expect("n1.node.consul", "A", missing...)
 	expect("web.virtual.consul", "A", "NOERROR aa")
+	expect("web.virtual.far.consul", "A", "NOERROR aa")
 	expect("1.0.0.10.in-addr.arpa", "PTR", missing...)
 }
 

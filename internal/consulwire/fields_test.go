@@ -10,7 +10,8 @@ import (
 func TestEveryFieldOfServiceIsSent(t *testing.T) {
 	fieldcheck.Conversion[catalog.Instance]{
 		Convert: func(i *catalog.Instance) any { return ToCatalogService(i) },
-		Dropped: map[string]string{"Node": "sent beside the service", "Connect.SidecarService": "has no effect in the catalog"},
+		Dropped: map[string]string{"Node": "sent beside the service", "Connect.SidecarService": "has no effect in the catalog",
+			"Connect.PeerMeta": "proxies on Consul agents take no part in mesh traffic between peers"},
 	}.Run(t)
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 func TestEveryFieldOfServiceReachesPeer(t *testing.T) {
-	const mesh, importer = "mesh traffic between peers is not supported", "set by the importing cluster"
+	const mesh, importer = "a peer calls through the mesh gateways", "set by the importing cluster"
 	fieldcheck.Conversion[catalog.Instance]{
 		Convert: func(i *catalog.Instance) any {
 			var received Instance

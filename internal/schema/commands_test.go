@@ -18,6 +18,7 @@ import (
 	"lictor/internal/enrollment"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/peering"
 	"lictor/internal/session"
 	"lictor/internal/state"
 	"lictor/internal/txn"
@@ -82,6 +83,33 @@ func clearClusterAgent(cmd state.Command) bool {
 	return true
 }
 
+// clearPeerMesh zeroes the fields of mesh traffic between peers, and reports whether a command has any.
+func clearPeerMesh(cmd state.Command) bool {
+	switch c := cmd.(type) {
+	case *peering.Offer:
+		c.Mesh = nil
+	case *peering.Establish:
+		c.Peering.Mesh, c.Peering.Gateways, c.Peering.TokenGateways = false, 0, nil
+	case *peering.Import:
+		c.Gateways, c.Mesh = 0, nil
+	default:
+		return false
+	}
+	return true
+}
+
+// clearComputedFields zeroes the fields that only reads have.
+func clearComputedFields(cmd state.Command) {
+	switch c := cmd.(type) {
+	case *peering.Establish:
+		c.Peering.PeerMesh = false
+	case *clusterreg.Register:
+		c.Instance.Connect.PeerMeta = nil
+	case *catalog.Register, *txn.Apply:
+		instanceOf(c).Connect.PeerMeta = nil
+	}
+}
+
 // instanceOf returns the service instance in a filled command, or nil.
 func instanceOf(cmd state.Command) *catalog.Instance {
 	switch c := cmd.(type) {
@@ -115,6 +143,11 @@ func TestEncodingOfCommands(t *testing.T) {
 		original, extended := kind.New(), kind.New()
 		fill(reflect.ValueOf(original).Elem())
 		fill(reflect.ValueOf(extended).Elem())
+		clearComputedFields(original)
+		clearComputedFields(extended)
+		if clearPeerMesh(original) {
+			checkGolden(t, fmt.Sprintf("testdata/peer-mesh-%03d-", kind.ID), extended)
+		}
 		if clearClusterAgent(original) {
 			checkGolden(t, fmt.Sprintf("testdata/cluster-session-%03d-", kind.ID), extended)
 			clearClusterAgent(extended)

@@ -28,6 +28,7 @@ func TestEveryFieldOfServiceIsEncoded(t *testing.T) {
 			"Proxy.Upstreams.DestinationNamespace": enterprise, "Proxy.Upstreams.DestinationPartition": enterprise,
 			"Proxy.Upstreams.CentrallyConfigured": unrecorded, "Proxy.MutualTLSMode": unrecorded, "PeerName": unrecorded,
 			"Proxy.EnvoyExtensions.ConsulVersion": unrecorded, "Proxy.EnvoyExtensions.EnvoyVersion": unrecorded,
+			"Connect.PeerMeta": "proxies on Consul agents take no part in mesh traffic between peers",
 		},
 	}.Run(t)
 }

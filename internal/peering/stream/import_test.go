@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/ca"
 	"lictor/internal/peering"
 	"lictor/internal/state"
 )
@@ -22,7 +23,7 @@ func must[T any](value T, err error) T {
 }
 
 func newPeering(t *testing.T) state.Log {
-	log := must(state.NewLocal(1, append(catalog.Tables(), peering.Tables()...)...))
+	log := must(state.NewLocal(1, slices.Concat(catalog.Tables(), ca.Tables(), peering.Tables(), peering.MeshTables())...))
 	must(log.Apply(t.Context(), &peering.Establish{Peering: peering.Peering{ID: "id", Name: "far", PeerID: "remote"}, StreamSecret: "secret"}))
 	return log
 }

@@ -14,7 +14,7 @@ import (
 // The manager runs for a leader's whole term. A transaction that it held would keep the state of the term's start in memory.
 func TestManagerDoesNotRetainDeletedRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := must(state.NewLocal(1, peering.Tables()...))
+		log := must(state.NewLocal(1, append(peering.Tables(), peering.MeshTables()...)...))
 		tx := log.DB().Write(1)
 		peering.Peerings.Insert(tx, &peering.Peering{ID: "id", Name: "far"})
 		row := weak.Make(peering.Peerings.Get(tx, "far"))
