@@ -2,6 +2,7 @@ package peering
 
 import (
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/asn1"
@@ -68,11 +69,12 @@ func validateRoot(text string) error {
 		return err
 	}
 	switch cert.PublicKey.(type) {
-	case *rsa.PublicKey, *ecdsa.PublicKey:
+	case *rsa.PublicKey, *ecdsa.PublicKey, ed25519.PublicKey:
 	default:
-		return errors.New("its key is neither RSA nor ECDSA")
+		return errors.New("its key is not RSA, ECDSA or Ed25519")
 	}
-	if !cert.IsCA || !hasExactStructure(block.Bytes) {
+	isCA := cert.IsCA || cert.Version == 1 // which has no extensions to say so
+	if !isCA || !hasExactStructure(block.Bytes) {
 		return errors.New("not a well-formed CA certificate")
 	}
 	return nil
@@ -95,7 +97,7 @@ func hasExactStructure(der []byte) bool {
 	}
 	var cert struct {
 		Signed struct {
-			Version   int `asn1:"explicit,tag:0"`
+			Version   int `asn1:"optional,explicit,tag:0"`
 			Serial    asn1.RawValue
 			Algorithm algorithm
 			Issuer    []attributeSET
@@ -109,7 +111,7 @@ func hasExactStructure(der []byte) bool {
 				ID       asn1.ObjectIdentifier
 				Critical bool `asn1:"optional"`
 				Value    []byte
-			} `asn1:"explicit,tag:3"`
+			} `asn1:"optional,explicit,tag:3"`
 		}
 		Algorithm algorithm
 		Signature asn1.BitString

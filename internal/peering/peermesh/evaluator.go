@@ -27,7 +27,9 @@ func TrustFor(tx *state.Tx, datacenter, peer string) (*catalog.PeerTrust, error)
 			t.TrustDomains = append(t.TrustDomains, domain)
 		}
 		for block, rest := pem.Decode([]byte(root.RootCert)); block != nil; block, rest = pem.Decode(rest) {
-			t.Roots = append(t.Roots, peering.CanonicalPEM(block.Bytes))
+			if block.Type == "CERTIFICATE" {
+				t.Roots = append(t.Roots, peering.CanonicalPEM(block.Bytes))
+			}
 		}
 	}
 	if len(t.Roots) == 0 {
