@@ -60,10 +60,10 @@ func (m *Manager) request(ctx context.Context, p *peering.Peering, h *hello, tim
 	defer cancel()
 	if peering.DialsThroughGateways(m.read(), p) {
 		route := &peering.Route{ID: uuid.NewString(), Peer: p.Name, ServerName: p.PeerServerName, Addresses: p.GatewayTargets()}
+		defer m.dropRoute(context.WithoutCancel(ctx), route.ID) // a write that times out can still be committed
 		if _, err := m.Log.Apply(ctx, &peering.SetRoute{Route: *route}); err != nil {
 			return err
 		}
-		defer m.dropRoute(context.WithoutCancel(ctx), route.ID)
 	}
 	backoff := retry.Backoff{Min: minBackoff, Max: timeout / 30}
 	for start := time.Now(); ; {
