@@ -65,7 +65,7 @@ func (e *exporter) round(tx *state.Tx) error {
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return !peering.ValidCatalogName(name) })
 	if e.feeds == nil || !slices.Equal(names, e.names) {
-		e.pending.HasServices, e.pending.Services, e.names, e.size = true, names, names, 1
+		e.queueNames(names)
 	}
 	each := catalog.Narrow(tx, len(names), func(tx *state.Tx) { catalog.WatchAll(tx) })
 	feeds := make(map[string]*feed, len(names))

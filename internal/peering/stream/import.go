@@ -66,6 +66,9 @@ func (in *importer) overLimit() bool { return len(in.rows) > maxInstances || in.
 
 // apply handles one update. The importer must not be used after an error.
 func (in *importer) apply(ctx context.Context, u *update) error {
+	if err := in.expandNames(u); err != nil {
+		return err
+	}
 	if err := in.updateStatus(u); err != nil {
 		return err
 	}

@@ -17,6 +17,8 @@ type session struct {
 	conn     net.Conn
 	peer     *peering.Peering // as of connecting
 	lastSend atomic.Pointer[time.Time]
+	// readsDeltas is set once the peer has sent a meshUpdate. Every release that sends one understands a namesDelta.
+	readsDeltas atomic.Bool
 }
 
 // replicate runs a stream until it fails or is superseded, and closes conn.
@@ -60,6 +62,9 @@ func (s *session) receive(ctx context.Context) error {
 		var u update
 		if err := readFrame(s.conn, &u, maxUpdate, silenceTimeout); err != nil {
 			return err
+		}
+		if u.Mesh != nil {
+			s.readsDeltas.Store(true)
 		}
 		in.status.LastSend = s.lastSend.Load()
 		if err := in.apply(ctx, &u); err != nil {

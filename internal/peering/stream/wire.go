@@ -52,7 +52,11 @@ type update struct {
 	// Peers before 0.9.0 skip these.
 	Gateways int         `msg:"Gateways,omitempty"` // how many of Addresses, from the first, are those of mesh gateways
 	Mesh     *meshUpdate `msg:"Mesh,omitempty"`
+	Names    *namesDelta `msg:"Names,omitempty"` // instead of Services, for a peer that has sent Mesh on this stream
 }
+
+// A namesDelta changes the last list of exported services on a stream.
+type namesDelta struct{ Add, Remove []string }
 
 // A meshUpdate carries changes of the sender's mesh. Its values are encoded, so that their number and size can be checked before decoding.
 type meshUpdate struct {

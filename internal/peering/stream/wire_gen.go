@@ -251,11 +251,111 @@ func (z *meshUpdate) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
+func (z *namesDelta) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// map header, size 2
+	// string "Add"
+	o = append(o, 0x82, 0xa3, 0x41, 0x64, 0x64)
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Add)))
+	for za0001 := range z.Add {
+		o = msgp.AppendString(o, z.Add[za0001])
+	}
+	// string "Remove"
+	o = append(o, 0xa6, 0x52, 0x65, 0x6d, 0x6f, 0x76, 0x65)
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Remove)))
+	for za0002 := range z.Remove {
+		o = msgp.AppendString(o, z.Remove[za0002])
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *namesDelta) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var field []byte
+	_ = field
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadMapHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	for zb0001 > 0 {
+		zb0001--
+		field, bts, err = msgp.ReadMapKeyZC(bts)
+		if err != nil {
+			err = msgp.WrapError(err)
+			return
+		}
+		switch msgp.UnsafeString(field) {
+		case "Add":
+			var zb0002 uint32
+			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Add")
+				return
+			}
+			if cap(z.Add) >= int(zb0002) {
+				z.Add = (z.Add)[:zb0002]
+			} else {
+				z.Add = make([]string, zb0002)
+			}
+			for za0001 := range z.Add {
+				z.Add[za0001], bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Add", za0001)
+					return
+				}
+			}
+		case "Remove":
+			var zb0003 uint32
+			zb0003, bts, err = msgp.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Remove")
+				return
+			}
+			if cap(z.Remove) >= int(zb0003) {
+				z.Remove = (z.Remove)[:zb0003]
+			} else {
+				z.Remove = make([]string, zb0003)
+			}
+			for za0002 := range z.Remove {
+				z.Remove[za0002], bts, err = msgp.ReadStringBytes(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Remove", za0002)
+					return
+				}
+			}
+		default:
+			bts, err = msgp.Skip(bts)
+			if err != nil {
+				err = msgp.WrapError(err)
+				return
+			}
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *namesDelta) Msgsize() (s int) {
+	s = 1 + 4 + msgp.ArrayHeaderSize
+	for za0001 := range z.Add {
+		s += msgp.StringPrefixSize + len(z.Add[za0001])
+	}
+	s += 7 + msgp.ArrayHeaderSize
+	for za0002 := range z.Remove {
+		s += msgp.StringPrefixSize + len(z.Remove[za0002])
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
 func (z *update) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(8)
-	var zb0001Mask uint8 /* 8 bits */
+	zb0001Len := uint32(9)
+	var zb0001Mask uint16 /* 9 bits */
 	_ = zb0001Mask
 	if z.Gateways == 0 {
 		zb0001Len--
@@ -264,6 +364,10 @@ func (z *update) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.Mesh == nil {
 		zb0001Len--
 		zb0001Mask |= 0x80
+	}
+	if z.Names == nil {
+		zb0001Len--
+		zb0001Mask |= 0x100
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -314,6 +418,19 @@ func (z *update) MarshalMsg(b []byte) (o []byte, err error) {
 				o, err = z.Mesh.MarshalMsg(o)
 				if err != nil {
 					err = msgp.WrapError(err, "Mesh")
+					return
+				}
+			}
+		}
+		if (zb0001Mask & 0x100) == 0 { // if not omitted
+			// string "Names"
+			o = append(o, 0xa5, 0x4e, 0x61, 0x6d, 0x65, 0x73)
+			if z.Names == nil {
+				o = msgp.AppendNil(o)
+			} else {
+				o, err = z.Names.MarshalMsg(o)
+				if err != nil {
+					err = msgp.WrapError(err, "Names")
 					return
 				}
 			}
@@ -451,6 +568,23 @@ func (z *update) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					return
 				}
 			}
+		case "Names":
+			if msgp.IsNil(bts) {
+				bts, err = msgp.ReadNilBytes(bts)
+				if err != nil {
+					return
+				}
+				z.Names = nil
+			} else {
+				if z.Names == nil {
+					z.Names = new(namesDelta)
+				}
+				bts, err = z.Names.UnmarshalMsg(bts)
+				if err != nil {
+					err = msgp.WrapError(err, "Names")
+					return
+				}
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -486,6 +620,12 @@ func (z *update) Msgsize() (s int) {
 		s += msgp.NilSize
 	} else {
 		s += z.Mesh.Msgsize()
+	}
+	s += 6
+	if z.Names == nil {
+		s += msgp.NilSize
+	} else {
+		s += z.Names.Msgsize()
 	}
 	return
 }
