@@ -18,7 +18,9 @@ const MeshHint = "both clusters must turn mesh traffic on, with -mesh on lictor 
 func MeshTables() []state.AnyTable { return append(catalog.PeerMeshTables(), Routes) }
 
 // Changed watches and returns the index at which the peerings, the routes or the cluster's identity last changed.
-func Changed(tx *state.Tx) uint64 { return tx.Changed(Peerings.Name(), Routes.Name(), identities.Name()) }
+func Changed(tx *state.Tx) uint64 {
+	return tx.Changed(Peerings.Name(), Routes.Name(), identities.Name())
+}
 
 // A MeshImport is a change of a peer's mesh.
 type MeshImport struct {
