@@ -19,6 +19,8 @@ import (
 const (
 	batchSize   = 128 << 10             // bytes after which an update is sent
 	exportPause = 20 * time.Millisecond // coalesces catalog changes
+	// A slow round lengthens the pause, up to these limits. With mesh traffic, the peer's proxies must get a change within a second.
+	maxExtraPause, maxExtraMeshPause = time.Second, 200 * time.Millisecond
 )
 
 // A feed is the incremental health view of one exported service, as last sent.
@@ -38,13 +40,16 @@ type exporter struct {
 }
 
 func (s *session) export(ctx context.Context) error {
-	e := &exporter{session: s}
+	e, maxExtra := &exporter{session: s}, maxExtraPause
+	if s.peer.Mesh {
+		maxExtra = maxExtraMeshPause
+	}
 	for {
 		tx, start := s.Log.DB().Read(), time.Now()
 		if err := e.round(tx); err != nil {
 			return err
 		}
-		if err := retry.Sleep(ctx, exportPause+min(10*time.Since(start), time.Second)); err != nil {
+		if err := retry.Sleep(ctx, exportPause+min(10*time.Since(start), maxExtra)); err != nil {
 			return err
 		}
 		if err := e.awaitChange(ctx, tx.Watch()); err != nil {
