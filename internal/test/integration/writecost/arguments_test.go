@@ -45,6 +45,12 @@ func (d *datacenter) subjects(field string) []string {
 // The server refuses some of them.
 func (d *datacenter) arguments(typ reflect.Type) []reflect.Value {
 	all := []reflect.Value{reflect.New(typ).Elem()}
+	if typ.Kind() == reflect.String { // a service or a peer
+		for _, name := range []string{"web", "ghost", "far"} {
+			all = append(all, reflect.New(typ).Elem())
+			all[len(all)-1].SetString(name)
+		}
+	}
 	if typ.Kind() != reflect.Struct {
 		return all
 	}

@@ -14,7 +14,7 @@ import (
 const (
 	managementToken = "11111111-1111-4111-8111-111111111111"
 	watcherToken    = "22222222-2222-4222-8222-222222222222"
-	settings        = `log_level = "warn" connect { enabled = true } acl { enabled = true default_policy = "deny"
+	settings        = `log_level = "warn" connect { enabled = true } ports { grpc_tls = 8503 } acl { enabled = true default_policy = "deny"
 		tokens { initial_management = "` + managementToken + `" default = "` + managementToken + `" } }`
 )
 
@@ -111,4 +111,6 @@ func (d *datacenter) load(nodes int) {
 	d.register("node-0", "gateway", "passing", `"Port": 443, "Kind": "terminating-gateway"`)
 	d.register("node-0", "mesh-gateway", "passing", `"Port": 443, "Kind": "mesh-gateway"`)
 	d.do("PUT /v1/config", `{"Kind": "terminating-gateway", "Name": "gateway", "Services": [{"Name": "web"}]}`)
+	d.do("POST /v1/peering/token", `{"PeerName": "far", "Mesh": true}`)
+	d.do("PUT /v1/config", `{"Kind": "exported-services", "Name": "default", "Services": [{"Name": "web", "Consumers": [{"Peer": "far"}]}]}`)
 }
