@@ -20,6 +20,8 @@ bench-memory: build ## check the peak memory of deletes, restores, restarts and 
 	$(GO_TEST) -v -run '^$$' -tags $(TAGS),e2e -bench Memory -benchtime 1x -timeout 30m ./internal/test/e2e/crash
 bench-paired: build ## compare with the build VS=PATH on the production workload, in short turns; tune with RUN, CLIENTS, TURNS, ROUNDS and HTTP2=1; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -vs '$(VS)' -run '$(value RUN)' $(if $(HTTP2),-http2) -paired $(or $(TURNS),60) -rounds $(or $(ROUNDS),3) -clients $(or $(CLIENTS),64)
+bench-peering: build ## time a change until a peered cluster's Envoy has it, with 100 and 1,000 exported services: one minute; needs Linux, and envoy or ENVOY=PATH
+	$(GO_TEST) -run '^$$' -tags $(TAGS),bench -bench . -benchtime 1x ./internal/test/bench/peerbench
 bench-peers: build ## put one load on three servers of Lictor, and of CONSUL=PATH and ETCD=PATH if set: two minutes each; Linux only
 	$(GO) run -C internal/test/bench/peers . agent $(abspath $(BIN))
 	$(if $(CONSUL),$(GO) run -C internal/test/bench/peers . agent $(abspath $(CONSUL)))
