@@ -91,6 +91,12 @@ func (g meshGateway) exportChain(s proxystate.ExportedService, peer proxystate.T
 		m.SetCurrentClientCertDetails.Dns = false // Envoy does not quote those names, so one could pass for a URI
 	}
 	chain.Filters, chain.TransportSocket = []*listenerv3.Filter{managerFilter(m)}, g.inboundPeerTLS(peer, s.Chain.Protocol)
+	// A sidecar relies on the gateway to close the streams of a peer that it no longer trusts. Another name drains the chain.
+	services := map[string]bool{}
+	for _, target := range s.Chain.Targets {
+		services[target.Service] = true
+	}
+	chain.Name = routes + "&targets=" + strings.Join(slices.Sorted(maps.Keys(services)), ",")
 	return chain
 }
 

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	"google.golang.org/protobuf/proto"
+
 	"lictor/catalog"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
@@ -143,4 +146,22 @@ func TestImportedClusterIsSharedOnlyIfEqual(t *testing.T) {
 	requireLines(t, snap, "listener{name:a:...cluster:api.default.west.external.wtd}", "listener{name:same:...cluster:api.default.west.external.wtd}",
 		"routes{name:rpc...cluster:api.default.west.external.wtd~api~http2}", "cluster{name:api.default.west.external.wtd~api~http2,...http2_protocol_options",
 		"listener{name:local:...cluster:api.default.west.external.wtd~api~local}", "endpoints{cluster_name:api.default.west.external.wtd~api~local,...192.0.2.8")
+}
+
+// The sidecar of a former target no longer knows the peer, so it could not close the peer's streams.
+func TestPeerChainDrainsWhenItsTargetsChange(t *testing.T) {
+	chains := func(entries ...string) []*listenerv3.FilterChain {
+		set := generateRepeatedly(t, exportingGateway(t, entries...))
+		return slices.DeleteFunc(set.Listeners[0].FilterChains, func(c *listenerv3.FilterChain) bool { return c.TransportSocket == nil })
+	}
+	router := func(prefix, service string) string {
+		return `{"Kind":"service-router","Name":"api","Routes":[{"Match":{"HTTP":{"PathPrefix":"` + prefix + `"}},"Destination":{"Service":"` + service + `"}}]}`
+	}
+	before := chains(router("/a", "admin"))[0]
+	if !proto.Equal(before, chains(router("/b", "admin"))[0]) {
+		t.Error("another path drains the chain")
+	}
+	if proto.Equal(before, chains()[0]) || proto.Equal(before, chains(router("/a", "other"))[0]) {
+		t.Error("the chain keeps its streams to admin")
+	}
 }
