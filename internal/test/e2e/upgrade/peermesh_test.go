@@ -118,7 +118,7 @@ func TestPeerMeshNeedsEveryServer(t *testing.T) {
 			t.Fatalf("a refused request has stored %s", got)
 		}
 	}
-	refused(client, "status 501")
+	refused(client, "needs servers of release 0.9.0")
 
 	leader.Set(object{"autopilot": object{"server_stabilization_time": "1h"}})
 	leader.restart(proccluster.Binary())
