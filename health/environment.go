@@ -62,7 +62,7 @@ func (e environment) dial() DialFunc {
 	if e.conf.Dial != nil {
 		return e.conf.Dial
 	}
-	return (&net.Dialer{KeepAlive: -1}).DialContext // a run has its own timeout
+	return new(net.Dialer).DialContext // with TCP keepalive, because net/http continues a TLS handshake after the timeout
 }
 
 // tlsConfig returns a new TLS configuration for a check.
