@@ -207,7 +207,8 @@ func (s *Scheduler) reschedule(e *entry, after time.Duration) {
 		return
 	}
 	if after == interval(e.Definition) { // other runs are early on purpose
-		after -= (time.Since(s.started) + after) % s.step(after)
+		step := s.step(after)
+		after -= (time.Since(s.started) + after%step) % step // adding all of after could overflow
 	}
 	e.timer.Reset(after)
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -320,4 +322,21 @@ func TestRunsShareWakeUpsAndStaySpread(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLongestIntervalDoesNotOverflow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{MaxFirstDelay: time.Second})
+		defer s.Stop()
+		var runs atomic.Int32
+		run(t, s, Check{ID: "once", Definition: &catalog.CheckDefinition{Interval: math.MaxInt64}}, func(context.Context) result {
+			runs.Add(1)
+			time.Sleep(time.Millisecond)
+			return passing("")
+		})
+		time.Sleep(5 * time.Second)
+		if n := runs.Load(); n != 1 {
+			t.Errorf("ran %d times, want once", n)
+		}
+	})
 }
