@@ -69,7 +69,7 @@ func TestRunsAtIntervals(t *testing.T) {
 		var j recorder
 		n := 0
 		run(t, s, Check{ID: "c", Report: j.report}, func(context.Context) result { n++; return passing(fmt.Sprint(n)) })
-		time.Sleep(time.Second)
+		time.Sleep(time.Second - 1) // the second run can be rounded down to the end of the first interval
 		j.expect(t, "passing: 1")
 		time.Sleep(2 * time.Second)
 		j.expect(t, "passing: 2", "passing: 3")
@@ -221,7 +221,7 @@ func TestAddReplaces(t *testing.T) {
 		defer s.Stop()
 		var j recorder
 		run(t, s, Check{ID: "c", Report: j.report}, func(context.Context) result { return passing("old") })
-		time.Sleep(time.Second)
+		time.Sleep(time.Second - 1)
 		j.expect(t, "passing: old")
 		run(t, s, Check{ID: "c", Report: j.report}, func(context.Context) result { return passing("new") })
 		time.Sleep(time.Second)
@@ -241,7 +241,7 @@ func TestThresholdsDelayReports(t *testing.T) {
 			n++
 			return results[min(n, len(results))-1]
 		})
-		time.Sleep(7 * time.Second)
+		time.Sleep(7*time.Second - 1)
 		j.expect(t, "passing: 2", "warning: 4", "critical: 5", "passing: 7")
 	})
 }
