@@ -22,8 +22,10 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"path/filepath"
 	"regexp"
 	"sort"
+	"strings"
 	"text/tabwriter"
 	"time"
 )
@@ -65,6 +67,11 @@ func main() {
 			fmt.Printf("%-16s %s\n", w.name, w.doc)
 		}
 		return
+	}
+	for _, path := range []*string{bin, vs} { // some commands run in another directory
+		if abs, err := filepath.Abs(*path); err == nil && strings.ContainsRune(*path, filepath.Separator) {
+			*path = abs
+		}
 	}
 	match := regexp.MustCompile(*run)
 	opts := options{dur: time.Duration(*seconds * float64(time.Second)), clients: *clients, http2: *http2}
