@@ -38,5 +38,7 @@ bench-scale: build ## measure server CPU per write, read and UI page at 2,000 an
 	$(GO_TEST) -v -tags $(TAGS),bench -run '^$$' -bench Scale -benchtime 1x -timeout 2h ./internal/test/bench/fleet
 bench-siege: build ## measure client impact while each port is overloaded; tune with SIEGE_RUN, SIEGE_ROUNDS and SIEGE_TIME
 	$(GO_TEST) -v -count=1 -tags $(TAGS),bench -timeout 2h ./internal/test/bench/overload
+bench-steady: build ## measure the CPU of agents that only wait or run checks: two minutes; VS=PATH runs a second build beside it; Linux only
+	STEADY_VS='$(if $(VS),$(abspath $(VS)))' $(GO_TEST) -v -tags $(TAGS),bench -run '^$$' -bench Steady -benchtime 1x ./internal/test/bench/fleet
 bench-xds: build ## time one endpoint change reaching 1,000 xDS streams; Linux only
 	$(GO_TEST) -v -tags $(TAGS),bench -run '^$$' -bench XDS -benchtime 20x ./internal/test/bench/fleet

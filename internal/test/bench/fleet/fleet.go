@@ -19,6 +19,10 @@
 //
 //	FLEET_PODS     simulated pods (2000)
 //
+// `make bench SUITE=steady` measures real servers and client agents while nothing changes. It profiles the client agents.
+//
+//	FLEET_SECONDS  duration of the measurement (60)
+//
 // All benchmarks read these variables:
 //
 //	FLEET_PROFILE  directory for CPU and heap profiles of the leader (dataplane: a survivor); scale-bench profiles each row that misses its target (none)
