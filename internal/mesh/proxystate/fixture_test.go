@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -17,6 +18,8 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/peering"
+	"lictor/internal/peering/peermesh"
 	"lictor/internal/state"
 	"lictor/internal/test/kit/testca"
 	"lictor/internal/view"
@@ -41,6 +44,8 @@ type cluster struct {
 	catalog *catalog.Service
 	logged  bytes.Buffer
 
+	peerMesh bool // the cluster has used mesh traffic between peers; set it before a proxy connects
+
 	mu         sync.Mutex        // guards the fields below
 	tokens     map[string]string // rules by secret
 	down       bool
@@ -49,13 +54,15 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T) *cluster {
-	log, err := state.NewLocal(1, append(append(configentry.Tables(), catalog.Tables()...), ca.Tables()...)...)
+	log, err := state.NewLocal(1, slices.Concat(configentry.Tables(), catalog.Tables(), ca.Tables(), peering.Tables(), peering.MeshTables())...)
 	c := &cluster{T: t, tokens: map[string]string{"old": webIdentity, "new": webIdentity}, changed: make(chan struct{})}
 	c.check(err)
 	c.check(testca.Ensure(t.Context(), log, "11111111-2222-3333-4444-555555555555", time.Now()))
 	c.entries, c.catalog = &configentry.Service{Log: log}, &catalog.Service{Log: log, Datacenter: "dc1", Gateways: configentry.Gateways{}}
 	views := view.New(view.Config{Log: log, Datacenter: "dc1", Resolve: c.resolve})
-	view.Handle(views, ca.RootsQuery, (&ca.Service{Log: log, Enabled: true}).Roots)
+	view.Handle(views, ca.RootsQuery, c.roots)
+	view.Handle(views, peermesh.PeersQuery, peermesh.Peers)
+	view.Handle(views, peermesh.CallersQuery, peermesh.Service{Datacenter: "dc1"}.Callers)
 	view.Handle(views, catalog.GatewayQuery, c.catalog.GatewayServices)
 	view.HandleList(views, catalog.ServiceHealthQuery, c.catalog.ServiceHealth())
 	view.Handle(views, configentry.GetQuery, c.entries.Get)
@@ -69,6 +76,14 @@ func newCluster(t *testing.T) *cluster {
 	c.addSidecar("db", "n1")
 	c.register(sidecarOf("web"), "old")
 	return c
+}
+
+func (c *cluster) roots(tx *state.Tx, az acl.Authorizer, q *struct{}) (*ca.Roots, uint64, error) {
+	roots, index, err := (&ca.Service{Log: c.catalog.Log, Enabled: true}).Roots(tx, az, q)
+	if err == nil {
+		roots.PeerMesh = c.peerMesh
+	}
+	return roots, index, err
 }
 
 func sidecarOf(service string) *catalog.Instance {

@@ -102,6 +102,7 @@ type Watch struct {
 	instances    int            // in that snapshot
 	usesOwnToken bool           // that snapshot did: see readWithToken
 	gatewayLeaf  *ca.Leaf       // the last one of a mesh gateway
+	bySNI        bool           // the last PeerCallers.BySNI of a sidecar
 }
 
 type input struct {

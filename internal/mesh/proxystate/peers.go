@@ -69,7 +69,13 @@ func (b *builder) peerCallers(service string) PeerCallers {
 		return PeerCallers{}
 	}
 	b.peers()
-	callers := query(b, peermesh.CallersQuery, service, fromJSON[peermesh.Callers]).optional()
+	r := query(b, peermesh.CallersQuery, service, fromJSON[peermesh.Callers])
+	callers := r.optional()
+	if r.ok && b.Service.Kind == catalog.ConnectProxy {
+		// A sidecar drains all callers when it starts or stops reading server names, so the deletion of a peering does neither.
+		callers.BySNI = callers.BySNI || (b.watch.bySNI && callers.MissingPeer)
+		b.watch.bySNI = callers.BySNI
+	}
 	return PeerCallers{b.trustedPeers(callers.Peers), callers.Passthrough, callers.BySNI}
 }
 

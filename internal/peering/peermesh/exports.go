@@ -25,8 +25,10 @@ type Callers struct {
 	Peers []string // sorted
 	// Passthrough means that they connect with their own certificates, because the protocol is TCP. Otherwise the mesh gateway calls.
 	Passthrough bool
-	// BySNI stays set after a peering is deleted, until its export is. A sidecar that stopped reading server names would drain all callers.
+	// BySNI means that a sidecar must read server names, because a TCP export names a peering with mesh traffic on.
 	BySNI bool
+	// MissingPeer means that a TCP export names a peering that does not exist or is terminated.
+	MissingPeer bool
 }
 
 // isMeshService reports whether a service has sidecars or config entries, each of which give it a virtual IP. Unlike its sidecars,
@@ -75,18 +77,21 @@ func (s Service) Callers(tx *state.Tx, az acl.Authorizer, service *string) (conf
 		if isTrusted(meshes, peer) {
 			c.Peers = append(c.Peers, peer)
 		}
-		c.BySNI = c.BySNI || (c.Passthrough && !isDiscoveryOnly(tx, peer))
+		switch {
+		case !c.Passthrough:
+		case catalog.FindPeerMesh(tx.Unwatched(), peer) != nil: // PeerMeshes watches that, and the peering's row changes every minute
+			c.BySNI = true
+		case isMissing(tx, peer):
+			c.MissingPeer = true
+		}
 	}
 	kinds := configentry.KindsIndex(tx, append(discoverychain.Kinds(), configentry.ExportedServices)...)
 	return document(c, max(index, kinds, tx.Unwatched().Changed(peering.Peerings.Name())))
 }
 
-func isDiscoveryOnly(tx *state.Tx, peer string) bool {
-	if catalog.FindPeerMesh(tx.Unwatched(), peer) != nil { // the caller watches that, and the peering's row changes every minute
-		return false
-	}
+func isMissing(tx *state.Tx, peer string) bool {
 	p := peering.Peerings.Get(tx, peer)
-	return p != nil && p.State != peering.Terminated
+	return p == nil || p.State == peering.Terminated
 }
 
 // consumers lists the peers to which a discovery chain with a service among its targets is exported.
