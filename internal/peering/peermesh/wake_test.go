@@ -45,7 +45,7 @@ func (g generator) entryCommand() state.Command {
 	case 1:
 		return entry("proxy-defaults", "global", `"Config": {"protocol": %q}`, g.pick("tcp", "http"))
 	case 2:
-		return entry("service-resolver", "api", g.pick(`"Redirect": {"Service": "db"}`, `"Failover": {"*": {"Service": "db"}}`))
+		return entry("service-resolver", "api", "%s", g.pick(`"Redirect": {"Service": "db"}`, `"Failover": {"*": {"Service": "db"}}`))
 	case 3:
 		return entry("service-router", "api", `"Routes": [{"Destination": {"Service": "db"}}]`)
 	case 4:
