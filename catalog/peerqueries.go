@@ -22,15 +22,15 @@ func peerSource[T rowset.Value](readable func(T, acl.Authorizer) bool, scan func
 // peerInstances is the incremental source of one imported service. Peers export no proxies or gateways, so the rows of a connect
 // query are computed. Prepared queries get none of those, because their callers do not trust the peer.
 func peerInstances[T rowset.Value](peer string, q *selection, readable func(T, acl.Authorizer) bool, convert func(*Entry) (row T, excluded error)) *list.Source[T] {
-	prefix := state.FoldKey(peer, q.service)
+	prefix, computed := state.FoldKey(peer, q.service), q.connect && q.imported
 	source := peerSource(readable, func(tx *state.Tx, span list.Span, yield list.Yield[T]) {
 		entries := peerEntries.Prefix(tx, "id", prefix+span.Prefix)
-		if q.connect {
+		if computed {
 			entries = slices.Values(peerProxies(tx, peer, q.service))
 		}
 		for e := range entries {
 			// Unreadable rows bypass the filters, so that "filtered by ACLs" reveals nothing about them. See visibility.go.
-			if (!q.connect || q.imported) && !q.ingress && (q.matches(e.Node, e.Service) || !e.Readable(q.az)) {
+			if (!q.connect || computed) && !q.ingress && (q.matches(e.Node, e.Service) || !e.Readable(q.az)) {
 				row, excluded := convert(e)
 				yield(e.key(), row, excluded)
 			}
@@ -38,12 +38,12 @@ func peerInstances[T rowset.Value](peer string, q *selection, readable func(T, a
 	})
 	source.Index = func(tx *state.Tx, _ []list.Span, _ uint64) uint64 {
 		index := watchIndex(tx, peerIndex(peer), q.service, peerEntries.Name())
-		if q.connect {
+		if computed {
 			index = max(index, watchPeerProxies(tx, peer, q.service))
 		}
 		return index
 	}
-	if q.connect {
+	if computed {
 		source.Readable = func(az acl.Authorizer, row T) bool {
 			return readable(row, az) && az.Allow(acl.Service, q.service, acl.ReadImported)
 		}
