@@ -88,7 +88,8 @@ type key struct {
 func sameInstance(local, remote *catalog.Instance) bool {
 	return local.Kind == remote.Kind && local.Service == remote.Service &&
 		local.Address == remote.Address && local.Port == remote.Port && local.SocketPath == remote.SocketPath &&
-		local.EnableTagOverride == remote.EnableTagOverride && local.Connect == remote.Connect &&
+		local.EnableTagOverride == remote.EnableTagOverride &&
+		local.Connect.Native == remote.Connect.Native && local.Connect.SidecarService == remote.Connect.SidecarService &&
 		(local.EnableTagOverride || slices.Equal(local.Tags, remote.Tags)) &&
 		slices.Equal(local.Ports, remote.Ports) && maps.Equal(local.Meta, remote.Meta) &&
 		maps.Equal(local.TaggedAddresses, withoutVirtual(local, remote)) &&

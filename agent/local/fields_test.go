@@ -15,6 +15,7 @@ func TestEveryFieldOfServiceIsSynced(t *testing.T) {
 		Values: map[string]any{"EnableTagOverride": false},
 		Dropped: map[string]string{
 			"ID": identifiesRow, "Node": identifiesRow, "PeerName": setByServers, "CreateIndex": setByServers, "ModifyIndex": setByServers,
+			"Connect.PeerMeta": "local services are never imported",
 		},
 	}
 	local := c.Input()
