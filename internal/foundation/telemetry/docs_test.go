@@ -100,10 +100,9 @@ func TestManualNamesDeclaredMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	dottedName := regexp.MustCompile("`(?:consul\\.)?(([\\w-]+)\\.[a-z*][\\w.*-]*)`")
-	fileTypes := []string{".go", ".db", ".json", ".hcl", ".md", ".pem", ".bin", ".log"}
+	fileTypes := []string{".go", ".db", ".json", ".hcl", ".md", ".pem", ".bin", ".log", ".consul"} // and DNS names
 	otherNames := []string{
-		"agent.segment",      // a template variable of prepared queries
-		"api.virtual.consul", // a DNS name
+		"agent.segment", // a template variable of prepared queries
 		// Values of the consul-k8s chart.
 		"server.serverCert", "server.exposeGossipAndRPCPorts", "client.join", "client.exposeGossipPorts", "client.dataDirectoryHostPath",
 	}
