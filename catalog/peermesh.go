@@ -47,8 +47,8 @@ type PeerService struct {
 
 // PeerMeta tells a proxy how to call an imported service. It is computed on read, and never stored.
 type PeerMeta struct {
-	SNI      []string `json:",omitempty"`
-	SpiffeID []string `json:",omitempty"`
+	SNI      []string `json:",omitempty" msg:"SNI,omitempty"`
+	SpiffeID []string `json:",omitempty" msg:"SpiffeID,omitempty"`
 	Protocol string   `json:",omitempty"`
 }
 

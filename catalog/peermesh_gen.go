@@ -251,22 +251,43 @@ func (z *PeerMesh) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *PeerMeta) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 3
-	// string "SNI"
-	o = append(o, 0x83, 0xa3, 0x53, 0x4e, 0x49)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.SNI)))
-	for za0001 := range z.SNI {
-		o = msgp.AppendString(o, z.SNI[za0001])
+	// check for omitted fields
+	zb0001Len := uint32(3)
+	var zb0001Mask uint8 /* 3 bits */
+	_ = zb0001Mask
+	if z.SNI == nil {
+		zb0001Len--
+		zb0001Mask |= 0x1
 	}
-	// string "SpiffeID"
-	o = append(o, 0xa8, 0x53, 0x70, 0x69, 0x66, 0x66, 0x65, 0x49, 0x44)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.SpiffeID)))
-	for za0002 := range z.SpiffeID {
-		o = msgp.AppendString(o, z.SpiffeID[za0002])
+	if z.SpiffeID == nil {
+		zb0001Len--
+		zb0001Mask |= 0x2
 	}
-	// string "Protocol"
-	o = append(o, 0xa8, 0x50, 0x72, 0x6f, 0x74, 0x6f, 0x63, 0x6f, 0x6c)
-	o = msgp.AppendString(o, z.Protocol)
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		if (zb0001Mask & 0x1) == 0 { // if not omitted
+			// string "SNI"
+			o = append(o, 0xa3, 0x53, 0x4e, 0x49)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.SNI)))
+			for za0001 := range z.SNI {
+				o = msgp.AppendString(o, z.SNI[za0001])
+			}
+		}
+		if (zb0001Mask & 0x2) == 0 { // if not omitted
+			// string "SpiffeID"
+			o = append(o, 0xa8, 0x53, 0x70, 0x69, 0x66, 0x66, 0x65, 0x49, 0x44)
+			o = msgp.AppendArrayHeader(o, uint32(len(z.SpiffeID)))
+			for za0002 := range z.SpiffeID {
+				o = msgp.AppendString(o, z.SpiffeID[za0002])
+			}
+		}
+		// string "Protocol"
+		o = append(o, 0xa8, 0x50, 0x72, 0x6f, 0x74, 0x6f, 0x63, 0x6f, 0x6c)
+		o = msgp.AppendString(o, z.Protocol)
+	}
 	return
 }
 
