@@ -41,9 +41,8 @@ func (b *builder) peers() []peermesh.Peer {
 	if !b.usesPeerMesh() {
 		return nil
 	}
-	r := query(b, peermesh.PeersQuery, struct{}{}, fromJSON[[]peermesh.Peer])
-	b.HasPeers = len(r.value) > 0 || !r.ok // in doubt, a destination must refuse the mesh gateway
-	return r.optional()
+	b.HasPeers = true // even after the last peering, whose callers a mesh gateway without its agent still relays
+	return query(b, peermesh.PeersQuery, struct{}{}, fromJSON[[]peermesh.Peer]).optional()
 }
 
 func (b *builder) trustedPeer(name string) (TrustedPeer, bool) {

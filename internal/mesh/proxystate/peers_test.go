@@ -14,19 +14,40 @@ func (c *cluster) apply(command state.Command) {
 	c.check(err)
 }
 
-func (p *proxy) expectBySNI(when string, want bool) {
+func (p *proxy) settledSnapshot(when string) *Snapshot {
 	p.Helper()
 	for range 10 { // each snapshot can subscribe to further inputs
 		synctest.Wait()
 		snap, err := p.watch.Snapshot(p.az)
 		if p.check(err); snap != nil {
-			if snap.PeerCallers.BySNI != want {
-				p.Errorf("%s: BySNI is %t, want %t", when, snap.PeerCallers.BySNI, want)
-			}
-			return
+			return snap
 		}
 	}
 	p.Fatalf("%s: no snapshot", when)
+	return nil
+}
+
+func (p *proxy) expectBySNI(when string, want bool) {
+	p.Helper()
+	if got := p.settledSnapshot(when).PeerCallers.BySNI; got != want {
+		p.Errorf("%s: BySNI is %t, want %t", when, got, want)
+	}
+}
+
+// A gateway that has lost its agent still relays the callers of a deleted peering, including those that an intention denied.
+func TestSidecarRefusesGatewayAfterLastPeering(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.peerMesh = true
+		c.apply(&peering.Establish{Peering: peering.Peering{ID: "id", Name: "west", PeerID: "far", Mesh: true}, StreamSecret: "secret"})
+		p := c.connect(Identity{Token: "old"})
+		if !p.settledSnapshot("with the peering").HasPeers {
+			t.Error("the sidecar admits the mesh gateway while the peering exists")
+		}
+		c.apply(&peering.Delete{ID: "id"})
+		if !p.settledSnapshot("without the peering").HasPeers {
+			t.Error("the sidecar admits the mesh gateway after the last peering is deleted")
+		}
+	})
 }
 
 // A sidecar drains all its connections when BySNI changes.

@@ -39,7 +39,7 @@ type Config struct {
 	Intentions   []*configentry.Intention         // to the service behind a sidecar, highest precedence first
 	JWTProviders map[string]*configentry.Provider // by name
 
-	HasPeers    bool        // some peering has mesh traffic on
+	HasPeers    bool        // the cluster has ever turned mesh traffic on for a peering
 	PeerCallers PeerCallers // of the service behind a sidecar
 	Problems    []string    // why parts of the configuration are missing
 
