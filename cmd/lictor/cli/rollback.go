@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"lictor/internal/apiclient"
+	"lictor/internal/foundation/release"
 )
 
 // rollbackCheckTimeout keeps a cluster without a leader from delaying the command.
@@ -19,7 +20,7 @@ func (c *Console) WatchRollback(ctx context.Context, cl *apiclient.Client) (warn
 		if before == "" {
 			return
 		}
-		if after := oldestRelease(ctx, cl); after != "" && after != before {
+		if after := oldestRelease(ctx, cl); !release.AtLeast(before, after) {
 			c.Warnf("Warning: the servers can no longer be rolled back to %s. The oldest release that can read their data is now %s.\n", before, after)
 		}
 	}
