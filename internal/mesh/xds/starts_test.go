@@ -2,7 +2,9 @@ package xds
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,7 +40,7 @@ func TestReconnectingProxiesStartFirst(t *testing.T) {
 		for range cap(started) {
 			got = append(got, <-started)
 		}
-		if time.Sleep(maxTurn); !slices.Equal(got, []string{"new1", "old1", "old2", "old3", "new2", "new3"}) {
+		if time.Sleep(maxTurn); !slices.Equal(got, []string{"old1", "old2", "old3", "new1", "new2", "new3"}) {
 			t.Errorf("got the order %v", got)
 		}
 	})
@@ -87,6 +89,24 @@ func TestOnlyNewPodsWaitForATurn(t *testing.T) {
 		}
 		if waiting.run(2 * maxTurn); len(waiting.clusters) == 0 {
 			t.Error("the new pod never gets its turn")
+		}
+	})
+}
+
+// On a follower, a turn takes several round trips to the leader. A reconnecting proxy misses denies until it has had one.
+func TestDistantLeaderDelaysReconnectsLittle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, start := newStartQueue(), time.Now()
+		var proxies sync.WaitGroup
+		for n := range 160 * runtime.GOMAXPROCS(0) {
+			proxies.Go(func() {
+				turn, _ := q.enter(t.Context(), fmt.Sprint(n), true)
+				time.Sleep(200 * time.Millisecond)
+				turn.end()
+			})
+		}
+		if proxies.Wait(); time.Since(start) > 2*time.Second {
+			t.Errorf("the last proxy was configured after %s", time.Since(start))
 		}
 	})
 }
