@@ -18,9 +18,8 @@ import (
 // slots, or queues if none is free. The timer is reset after the run, so a check never overlaps itself. See DESIGN.md.
 type Scheduler struct {
 	environment
-	ctx     context.Context // parent of all checks' contexts; ends at Stop
-	cancel  context.CancelFunc
-	started time.Time
+	ctx    context.Context // parent of all checks' contexts; ends at Stop
+	cancel context.CancelFunc
 
 	mu      sync.Mutex // guards the fields below and the entries' timers; never held during a run or report
 	checks  map[string]*entry
@@ -61,7 +60,7 @@ func New(conf Config) *Scheduler {
 	if conf.MaxConcurrent <= 0 {
 		conf.MaxConcurrent = DefaultMaxConcurrent
 	}
-	s := &Scheduler{environment: newEnvironment(conf), checks: map[string]*entry{}, held: conf.HoldProbes, started: time.Now()}
+	s := &Scheduler{environment: newEnvironment(conf), checks: map[string]*entry{}, held: conf.HoldProbes}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -203,30 +202,9 @@ func (s *Scheduler) scheduleFirst(e *entry) {
 func (s *Scheduler) reschedule(e *entry, after time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e.ctx.Err() != nil {
-		return
+	if e.ctx.Err() == nil {
+		e.timer.Reset(after)
 	}
-	if after == interval(e.Definition) { // other runs are early on purpose
-		step := s.step(after)
-		after -= (time.Since(s.started) + after%step) % step // adding all of after could overflow
-	}
-	e.timer.Reset(after)
-}
-
-// Runs are rounded down to a step, so that those which are due together need one wake-up.
-const (
-	stepsPerInterval = 20
-	maxStep          = 500 * time.Millisecond
-	maxRunsPerStep   = 64 // on average; larger bursts would save no more, and delay the agent's requests
-)
-
-// step returns the step for an interval. The caller holds mu.
-func (s *Scheduler) step(interval time.Duration) time.Duration {
-	step := min(interval/stepsPerInterval, maxStep)
-	for step > time.Millisecond && len(s.checks) > maxRunsPerStep*int(interval/step) {
-		step /= 2
-	}
-	return step
 }
 
 // runOrQueue runs a due check and then drains the queue. If all worker slots are in use, it queues the check instead.

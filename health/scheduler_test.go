@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -69,7 +68,7 @@ func TestRunsAtIntervals(t *testing.T) {
 		var j recorder
 		n := 0
 		run(t, s, Check{ID: "c", Report: j.report}, func(context.Context) result { n++; return passing(fmt.Sprint(n)) })
-		time.Sleep(time.Second - 1) // the second run can be rounded down to the end of the first interval
+		time.Sleep(time.Second)
 		j.expect(t, "passing: 1")
 		time.Sleep(2 * time.Second)
 		j.expect(t, "passing: 2", "passing: 3")
@@ -221,7 +220,7 @@ func TestAddReplaces(t *testing.T) {
 		defer s.Stop()
 		var j recorder
 		run(t, s, Check{ID: "c", Report: j.report}, func(context.Context) result { return passing("old") })
-		time.Sleep(time.Second - 1)
+		time.Sleep(time.Second)
 		j.expect(t, "passing: old")
 		run(t, s, Check{ID: "c", Report: j.report}, func(context.Context) result { return passing("new") })
 		time.Sleep(time.Second)
@@ -241,7 +240,7 @@ func TestThresholdsDelayReports(t *testing.T) {
 			n++
 			return results[min(n, len(results))-1]
 		})
-		time.Sleep(7*time.Second - 1)
+		time.Sleep(7 * time.Second)
 		j.expect(t, "passing: 2", "warning: 4", "critical: 5", "passing: 7")
 	})
 }
@@ -287,56 +286,30 @@ func TestAddRefuses(t *testing.T) {
 	}
 }
 
-func TestRunsShareWakeUpsAndStaySpread(t *testing.T) {
-	for _, c := range []struct {
-		checks         int
-		interval, step time.Duration
-	}{{200, time.Second, 50 * time.Millisecond}, {400, time.Minute, maxStep}, {2000, 10 * time.Second, maxStep / 2}} {
-		synctest.Test(t, func(t *testing.T) {
-			const probeTime = 3 * time.Millisecond
-			s, start := New(Config{}), time.Now()
-			defer s.Stop()
-			var mu sync.Mutex
-			wakeUps := map[time.Duration]int{} // in the third interval
-			for n := range c.checks {
-				var last time.Time
-				run(t, s, Check{ID: fmt.Sprint(n), Definition: &catalog.CheckDefinition{Interval: catalog.Duration(c.interval)}}, func(context.Context) result {
-					if pause := time.Since(last); !last.IsZero() && (pause > c.interval || pause <= c.interval-c.step) {
-						t.Errorf("paused for %s with the interval %s", pause, c.interval)
-					}
-					if at := time.Since(start); at/c.interval == 2 {
-						mu.Lock()
-						wakeUps[at]++
-						mu.Unlock()
-					}
-					time.Sleep(probeTime)
-					last = time.Now()
-					return passing("")
-				})
-			}
-			time.Sleep(4 * c.interval)
-			mu.Lock()
-			defer mu.Unlock()
-			if steps := int(c.interval / c.step); len(wakeUps) > steps || len(wakeUps) < steps*3/4 {
-				t.Errorf("%d checks with the interval %s ran at %d times, want about %d", c.checks, c.interval, len(wakeUps), steps)
-			}
+// Checks often share a target, whose listen backlog or rate limit a burst would exceed in every interval.
+func TestChecksDoNotRunInBursts(t *testing.T) {
+	for name, conf := range map[string]Config{"agent": {}, "external": {MaxFirstDelay: 3 * time.Second}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const checks, interval, backlog = 200, 10 * time.Second, 5
+				s := New(conf)
+				defer s.Stop()
+				var connections, refused atomic.Int32
+				for n := range checks {
+					run(t, s, Check{ID: fmt.Sprint(n), Definition: &catalog.CheckDefinition{Interval: catalog.Duration(interval)}}, func(context.Context) result {
+						if connections.Add(1) > backlog {
+							refused.Add(1)
+						}
+						defer connections.Add(-1)
+						time.Sleep(10 * time.Microsecond)
+						return passing("")
+					})
+				}
+				time.Sleep(4 * interval)
+				if n := refused.Load(); n > 0 {
+					t.Errorf("%d probes exceeded the target's backlog", n)
+				}
+			})
 		})
 	}
-}
-
-func TestLongestIntervalDoesNotOverflow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := New(Config{MaxFirstDelay: time.Second})
-		defer s.Stop()
-		var runs atomic.Int32
-		run(t, s, Check{ID: "once", Definition: &catalog.CheckDefinition{Interval: math.MaxInt64}}, func(context.Context) result {
-			runs.Add(1)
-			time.Sleep(time.Millisecond)
-			return passing("")
-		})
-		time.Sleep(5 * time.Second)
-		if n := runs.Load(); n != 1 {
-			t.Errorf("ran %d times, want once", n)
-		}
-	})
 }
