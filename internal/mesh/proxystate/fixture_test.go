@@ -44,7 +44,7 @@ type cluster struct {
 	catalog *catalog.Service
 	logged  bytes.Buffer
 
-	peerMesh bool // the cluster has used mesh traffic between peers; set it before a proxy connects
+	peerMesh bool // the cluster has used mesh traffic between peers; set it before a proxy connects or a peering changes
 
 	mu         sync.Mutex        // guards the fields below
 	tokens     map[string]string // rules by secret
@@ -81,7 +81,8 @@ func newCluster(t *testing.T) *cluster {
 func (c *cluster) roots(tx *state.Tx, az acl.Authorizer, q *struct{}) (*ca.Roots, uint64, error) {
 	roots, index, err := (&ca.Service{Log: c.catalog.Log, Enabled: true}).Roots(tx, az, q)
 	if err == nil {
-		roots.PeerMesh = c.peerMesh
+		_, at := catalog.PeerMeshes(tx)
+		roots.PeerMesh, index = c.peerMesh, max(index, at)
 	}
 	return roots, index, err
 }

@@ -103,6 +103,7 @@ type Watch struct {
 	usesOwnToken bool           // that snapshot did: see readWithToken
 	gatewayLeaf  *ca.Leaf       // the last one of a mesh gateway
 	bySNI        bool           // the last PeerCallers.BySNI of a sidecar
+	hadPeers     bool           // some snapshot had Config.HasPeers
 }
 
 type input struct {

@@ -65,8 +65,10 @@ func (b *builder) trustedPeers(names []string) (peers []TrustedPeer) {
 // peerCallers also sets Config.HasPeers.
 func (b *builder) peerCallers(service string) PeerCallers {
 	if !b.usesPeerMesh() {
+		b.HasPeers = b.watch.hadPeers // an older snapshot was restored
 		return PeerCallers{}
 	}
+	b.watch.hadPeers = true
 	b.peers()
 	r := query(b, peermesh.CallersQuery, service, fromJSON[peermesh.Callers])
 	callers := r.optional()

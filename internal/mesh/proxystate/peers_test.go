@@ -50,6 +50,21 @@ func TestSidecarRefusesGatewayAfterLastPeering(t *testing.T) {
 	})
 }
 
+// The restore of a snapshot from before the first peering clears ca.Roots.PeerMesh, but such a gateway still relays.
+func TestSidecarRefusesGatewayAfterRestore(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.peerMesh = true
+		c.apply(&peering.Establish{Peering: peering.Peering{ID: "id", Name: "west", PeerID: "far", Mesh: true}, StreamSecret: "secret"})
+		p := c.connect(Identity{Token: "old"})
+		p.settledSnapshot("before the restore")
+		c.peerMesh = false
+		c.apply(&peering.Delete{ID: "id"})
+		if snap := p.settledSnapshot("after the restore"); snap.Roots.PeerMesh || !snap.HasPeers {
+			t.Errorf("PeerMesh is %t and HasPeers is %t, want false and true", snap.Roots.PeerMesh, snap.HasPeers)
+		}
+	})
+}
+
 // A sidecar drains all its connections when BySNI changes.
 func TestEndOfPeeringDrainsNoSidecar(t *testing.T) {
 	for _, mesh := range []bool{false, true} {
