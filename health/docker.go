@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/sys/httptransport"
 	"lictor/internal/foundation/sys/subprocess"
 )
 
@@ -37,15 +38,15 @@ type dockerProber struct {
 
 func newDocker(env environment, d *catalog.CheckDefinition) (prober, error) {
 	p := &dockerProber{container: d.DockerContainerID, args: d.ScriptArgs, timeout: timeout(d, DefaultScriptTimeout), limit: env.outputLimit(d)}
-	t := newTransport(tlsDialer{})
+	c := httptransport.Config{Timeout: p.timeout}
 	var err error
-	p.base, err = dockerEndpoint(env.conf.DockerHost, t)
-	p.client.Transport = t
+	p.base, err = dockerEndpoint(env.conf.DockerHost, &c)
+	p.client.Transport = newTransport(c)
 	return p, err
 }
 
-// dockerEndpoint returns the daemon's base URL. For a Unix socket it also sets t's dialer.
-func dockerEndpoint(host string, t *http.Transport) (base string, err error) {
+// dockerEndpoint returns the daemon's base URL. For a Unix socket it also sets c's dialer.
+func dockerEndpoint(host string, c *httptransport.Config) (base string, err error) {
 	if host == "" && runtime.GOOS == "windows" {
 		return "", errors.New("on Windows, Docker checks need DOCKER_HOST=tcp://host:port; named pipes are not supported")
 	}
@@ -55,7 +56,7 @@ func dockerEndpoint(host string, t *http.Transport) (base string, err error) {
 	scheme, address, ok := strings.Cut(host, "://")
 	switch {
 	case ok && scheme == "unix" && address != "":
-		t.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		c.Dial = func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return (&net.Dialer{}).DialContext(ctx, "unix", address)
 		}
 		return "http://docker", nil

@@ -10,6 +10,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/checkrule"
+	"lictor/internal/foundation/sys/httptransport"
 	"lictor/internal/foundation/sys/subprocess"
 )
 
@@ -33,12 +34,12 @@ func newEnvironment(conf Config) environment {
 // use the TLS configuration as of this call; direct ones reload it on every dial.
 func (e environment) httpTransport(d *catalog.CheckDefinition) *http.Transport {
 	dialer := e.dialer(d, "h2", "http/1.1")
-	t := newTransport(dialer)
-	t.ForceAttemptHTTP2 = true
-	t.DialContext, t.TLSClientConfig = e.dial(), dialer.config()
+	c := httptransport.Config{Timeout: DefaultTimeout, Dial: e.dial(), DialTLS: dialer.DialContext, TLS: dialer.config()}
 	if e.conf.Dial == nil {
-		t.Proxy = http.ProxyFromEnvironment
+		c.Proxy = http.ProxyFromEnvironment
 	}
+	t := newTransport(c)
+	t.ForceAttemptHTTP2 = true
 	return t
 }
 
@@ -46,14 +47,9 @@ func (e environment) httpTransport(d *catalog.CheckDefinition) *http.Transport {
 const maxResponseHeaders = 10 << 20
 
 // newTransport returns a transport without keep-alives, so that each run tests a new connection and a removed check holds none.
-func newTransport(d tlsDialer) *http.Transport {
-	t := &http.Transport{
-		DisableKeepAlives:      true,
-		MaxResponseHeaderBytes: maxResponseHeaders,
-	}
-	if d.config != nil {
-		t.DialTLSContext = d.DialContext
-	}
+func newTransport(c httptransport.Config) *http.Transport {
+	t := httptransport.New(c)
+	t.MaxResponseHeaderBytes = maxResponseHeaders
 	return t
 }
 
@@ -62,7 +58,7 @@ func (e environment) dial() DialFunc {
 	if e.conf.Dial != nil {
 		return e.conf.Dial
 	}
-	return new(net.Dialer).DialContext // with TCP keepalive, because net/http continues a TLS handshake after the timeout
+	return new(net.Dialer).DialContext
 }
 
 // tlsConfig returns a new TLS configuration for a check.

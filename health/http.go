@@ -13,6 +13,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/checkrule"
 	"lictor/internal/foundation/sys/httpheader"
+	"lictor/internal/foundation/sys/httptransport"
 )
 
 // Default User-Agent and Accept headers of HTTP checks.
@@ -51,7 +52,7 @@ func newHTTP(env environment, d *catalog.CheckDefinition) (prober, error) {
 }
 
 func (p *httpProber) probe(ctx context.Context) result {
-	req, err := p.request(ctx)
+	req, err := p.request(httptransport.WithTimeout(ctx, p.client.Timeout))
 	if err != nil {
 		return failed(redactError(err))
 	}

@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"lictor/catalog"
@@ -295,4 +296,26 @@ func TestHTTPGzipBody(t *testing.T) {
 	expect(t, check(t, Config{}, d), "passing", "HTTP GET "+d.HTTP+": 200 OK Output: accepts br, gzip")
 	d.HTTP += "/corrupt"
 	expect(t, check(t, Config{}, d), "passing", "HTTP GET "+d.HTTP+": 200 OK Output: ")
+}
+
+// net/http continues a handshake after its request has timed out.
+func TestHTTPSCheckReleasesASilentTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, target := net.Pipe()
+		conf := Config{Dial: func(context.Context, string, string) (net.Conn, error) { return client, nil }}
+		started, limit := time.Now(), 5*time.Minute // longer than the default timeout
+		var released time.Duration
+		go func() {
+			_, _ = io.Copy(io.Discard, target)
+			released = time.Since(started)
+		}()
+		d := catalog.CheckDefinition{HTTP: "https://target.test/", Timeout: catalog.Duration(limit)}
+		contains(t, checkIn(t, newEnvironment(conf), d), "critical", "Client.Timeout exceeded")
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if released < limit {
+			t.Errorf("the connection was closed after %v (0 is never), want just after %v", released, limit)
+			client.Close()
+		}
+	})
 }

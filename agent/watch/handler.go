@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/internal/foundation/sys/httpheader"
+	"lictor/internal/foundation/sys/httptransport"
 	"lictor/internal/foundation/sys/subprocess"
 )
 
@@ -77,8 +78,7 @@ func (h *HTTP) Handle(ctx context.Context, c Change) (string, error) {
 	httpheader.Set(r, h.Header)
 	httpheader.Replace(r.Header, "Content-Type", "application/json")
 	httpheader.Replace(r.Header, "X-Consul-Index", strconv.FormatUint(c.Index, 10))
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true,
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: h.SkipVerify}}
+	transport := httptransport.New(httptransport.Config{Timeout: h.Timeout, Proxy: http.ProxyFromEnvironment, TLS: &tls.Config{InsecureSkipVerify: h.SkipVerify}})
 	resp, err := (&http.Client{Transport: transport}).Do(r)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrUnavailable, err)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/sys/httptransport"
 )
 
 // DefaultAddress is the agent's default HTTP address.
@@ -68,7 +69,8 @@ const socketHost = "unix-socket"
 func New(config Config) (*Client, error) {
 	c := &Client{config: config, http: &http.Client{CheckRedirect: checkRedirect}, retryNotices: ratelimit.NewThrottle(retryNoticeInterval)}
 	c.SetToken(config.Token)
-	transport := &http.Transport{DialContext: dial, Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second}
+	transport := httptransport.New(httptransport.Config{Timeout: dialTimeout, KeepAlive: true, Dial: dial, Proxy: http.ProxyFromEnvironment})
+	transport.TLSHandshakeTimeout = 10 * time.Second
 	c.http.Transport = cmp.Or[http.RoundTripper](config.Transport, newReloadingTransport(transport, config.TLS))
 
 	scheme, rest, found := strings.Cut(config.Address, "://")

@@ -27,8 +27,10 @@ type readHold struct {
 // dialedKey is the context key for the last connection that a request has dialed.
 type dialedKey struct{}
 
+const dialTimeout = 30 * time.Second
+
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext(ctx, network, address)
+	conn, err := (&net.Dialer{Timeout: dialTimeout, KeepAlive: 30 * time.Second}).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

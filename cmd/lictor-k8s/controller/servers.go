@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"lictor/internal/apiclient"
+	"lictor/internal/foundation/sys/httptransport"
 )
 
 const (
@@ -158,6 +159,7 @@ func (c *controller) loadCA(ctx context.Context) error {
 		return fmt.Errorf("secret %s has no certificate in %s", c.CASecret, caCertKey)
 	}
 	c.ca = ca
-	c.transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: c.ServerName}, IdleConnTimeout: time.Minute}
+	c.transport = httptransport.New(httptransport.Config{Timeout: time.Minute, KeepAlive: true, TLS: &tls.Config{RootCAs: roots, ServerName: c.ServerName}})
+	c.transport.IdleConnTimeout = time.Minute
 	return nil
 }

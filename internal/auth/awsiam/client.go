@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"lictor/internal/foundation/retry"
+	"lictor/internal/foundation/sys/httptransport"
 )
 
 // A client sends signed requests.
@@ -33,10 +34,16 @@ const (
 func newClient(retries int) *client {
 	return &client{retries: retries, http: &http.Client{
 		Timeout:   requestTimeout,
-		Transport: &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12}, Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, DisableCompression: true},
+		Transport: newTransport(),
 		// Never follow redirects: only the validated endpoint may vouch for an identity.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
+}
+
+func newTransport() *http.Transport {
+	t := httptransport.New(httptransport.Config{Timeout: requestTimeout, TLS: &tls.Config{MinVersion: tls.VersionTLS12}, Proxy: http.ProxyFromEnvironment})
+	t.DisableCompression = true
+	return t
 }
 
 // A retryableError is a transient failure.

@@ -10,6 +10,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"lictor/internal/foundation/sys/httptransport"
 )
 
 // A Client sends JSON requests to identity providers and token review APIs.
@@ -30,7 +32,7 @@ func NewClient(ca string) (*Client, error) {
 		}
 	}
 	return &Client{&http.Client{Timeout: requestTimeout, CheckRedirect: checkRedirect,
-		Transport: &http.Transport{TLSClientConfig: tlsConfig, Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}}, nil
+		Transport: httptransport.New(httptransport.Config{Timeout: requestTimeout, TLS: tlsConfig, Proxy: http.ProxyFromEnvironment})}}, nil
 }
 
 // checkRedirect limits the number of redirects and refuses a downgrade from HTTPS.

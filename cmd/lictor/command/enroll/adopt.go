@@ -59,7 +59,7 @@ func (h *host) adopt(ctx context.Context, joinToken string) error {
 	if err := checkClientCAs(h.config.TLS, len(listeners.HTTPS) > 0, len(listeners.GRPCTLS) > 0); err != nil {
 		h.console.Warnf("Warning: %v\n", err)
 	}
-	api, err := localClient(h.config, roots)
+	api, err := h.localClient(roots)
 	// With a join token, the running agent's certificate may be from the mesh CA, which roots lacks.
 	if h.noStart || joinToken != "" || h.config.ACL.Tokens.AgentRecovery == "" || errors.Is(err, errCustomHTTPS) {
 		h.console.Printf("==> %s is configured as %s. Apply that with lictor restart\n", h.config.Node.Name, h.role())

@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,6 +20,7 @@ import (
 	"lictor/internal/apiclient"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/atomicfile"
+	"lictor/internal/foundation/sys/httptransport"
 )
 
 const (
@@ -117,7 +117,7 @@ func (h *host) checkReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	api, err := localClient(h.config, state.Roots())
+	api, err := h.localClient(state.Roots())
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,8 @@ func (h *host) checkReady(ctx context.Context) error {
 var errCustomHTTPS = errors.New("its HTTPS port is off, has its own certificate or requires a client certificate")
 
 // localClient returns a client for this host's agent. It ignores the environment, which may point at another cluster.
-func localClient(c *config.Config, roots []string) (*apiclient.Client, error) {
+func (h *host) localClient(roots []string) (*apiclient.Client, error) {
+	c := h.config
 	listeners := c.Network.Endpoints.HTTPS
 	i := slices.IndexFunc(listeners, func(l config.Listen) bool { return l.Network == "tcp" })
 	if i < 0 || c.TLS.HTTPS.CertFile != "" || c.TLS.HTTPS.VerifyIncoming {
@@ -138,6 +139,6 @@ func localClient(c *config.Config, roots []string) (*apiclient.Client, error) {
 	}
 	verify := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: "localhost", RootCAs: x509.NewCertPool()}
 	verify.RootCAs.AppendCertsFromPEM([]byte(strings.Join(roots, "\n")))
-	transport := &http.Transport{TLSClientConfig: verify, DisableKeepAlives: true}
+	transport := httptransport.New(httptransport.Config{Timeout: h.wait, TLS: verify})
 	return apiclient.New(apiclient.Config{Address: listeners[i].Address, Secure: true, Transport: transport})
 }

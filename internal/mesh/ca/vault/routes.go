@@ -12,6 +12,8 @@ import (
 	"net/url"
 	"sync/atomic"
 	"time"
+
+	"lictor/internal/foundation/sys/httptransport"
 )
 
 // probeTimeout limits the test of one route. Two tests leave time for the request itself.
@@ -27,13 +29,12 @@ type routes struct {
 }
 
 func (c *Client) newTransport(env environment) *http.Transport {
-	return &http.Transport{
-		DialContext: c.dial,
-		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			return c.dialTLS(ctx, env, network, address)
-		},
-		MaxConnsPerHost: 32, MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute, MaxResponseHeaderBytes: 64 << 10,
+	dialTLS := func(ctx context.Context, network, address string) (net.Conn, error) {
+		return c.dialTLS(ctx, env, network, address)
 	}
+	t := httptransport.New(httptransport.Config{Timeout: requestTimeout, KeepAlive: true, Dial: c.dial, DialTLS: dialTLS})
+	t.MaxConnsPerHost, t.MaxIdleConnsPerHost, t.IdleConnTimeout, t.MaxResponseHeaderBytes = 32, 8, time.Minute, 64<<10
+	return t
 }
 
 // RoundTrip returns a response whose body is in memory.
@@ -95,7 +96,7 @@ func (rs *routes) choose(req *http.Request) (*http.Transport, error) {
 		if err != nil {
 			return rs.direct, err
 		}
-		transport.DialTLSContext, transport.TLSClientConfig, transport.TLSHandshakeTimeout = nil, config, requestTimeout
+		transport.DialTLSContext, transport.TLSClientConfig = nil, config
 		transport.Proxy = func(r *http.Request) (*url.URL, error) { return proxyFor(r.URL) }
 	}
 	if err := rs.probe(req, transport); err != nil {

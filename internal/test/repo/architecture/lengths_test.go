@@ -23,7 +23,7 @@ var unmarshalMsgAllowed = map[string]string{
 // Generated decoders allocate as many elements as a message declares. Untrusted input must therefore go through rpc.Decode, which
 // validates the declared lengths first.
 func TestUnmarshalMsgIsRestricted(t *testing.T) {
-	decodes := func(text string) bool {
+	decodes := func(_, text string) bool {
 		return strings.Contains(text, ".UnmarshalMsg(") || strings.Contains(text, ") UnmarshalMsg(")
 	}
 	checkFiles(t, decodes, unmarshalMsgAllowed, "decodes with UnmarshalMsg, which trusts declared lengths: use rpc.Decode")
@@ -31,7 +31,7 @@ func TestUnmarshalMsgIsRestricted(t *testing.T) {
 
 // checkFiles reports each Go file that matches but is not in allowed, with the message problem, and each entry of allowed that does
 // not match. It skips generated files and tests.
-func checkFiles(t *testing.T, matches func(text string) bool, allowed map[string]string, problem string) {
+func checkFiles(t *testing.T, matches func(name, text string) bool, allowed map[string]string, problem string) {
 	t.Helper()
 	root := filepath.Join("..", "..", "..", "..")
 	var found []string
@@ -43,8 +43,7 @@ func checkFiles(t *testing.T, matches func(text string) bool, allowed map[string
 			return err
 		}
 		text, err := os.ReadFile(path)
-		if matches(string(text)) {
-			name, _ := filepath.Rel(root, path)
+		if name, _ := filepath.Rel(root, path); matches(filepath.ToSlash(name), string(text)) {
 			found = append(found, filepath.ToSlash(name))
 		}
 		return err
