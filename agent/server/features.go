@@ -79,6 +79,7 @@ func releases() raftstore.Releases {
 		{Version: "0.7.2"},
 		{Version: "0.8.0"},
 		{Version: "0.9.0", Explicit: []raftstore.Feature{{Name: peering.MeshFeature, Title: "mesh traffic between peers"}}},
+		{Version: "0.10.0"},
 	}
 }
 

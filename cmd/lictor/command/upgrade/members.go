@@ -67,7 +67,7 @@ func (k *cluster) releaseOfBuild(build string) string {
 	}
 	return map[string]string{
 		"8fc11c4e": "0.2.0", "835bec73": "0.3.0", "86ab8eb5": "0.4.0", "04431816": "0.5.0", "134a1fa1": "0.6.0", "c60bc282": "0.7.0",
-		"00f0ddca": "0.7.1", "d42d4e5d": "0.7.2", "9ca6b006": "0.8.0",
+		"00f0ddca": "0.7.1", "d42d4e5d": "0.7.2", "9ca6b006": "0.8.0", "812f6334": "0.9.0",
 	}[commit]
 }
 
