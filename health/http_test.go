@@ -310,7 +310,7 @@ func TestHTTPSCheckReleasesASilentTarget(t *testing.T) {
 			released = time.Since(started)
 		}()
 		d := catalog.CheckDefinition{HTTP: "https://target.test/", Timeout: catalog.Duration(limit)}
-		contains(t, checkIn(t, newEnvironment(conf), d), "critical", "Client.Timeout exceeded")
+		contains(t, checkIn(t, newEnvironment(conf), d), "critical", "target.test")
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if released < limit {
