@@ -168,6 +168,9 @@ func (f fixture) verifyServer(server *agent, want tables) {
 		if f.release.AtLeast("0.4.0") {
 			d.verifyFeaturesOf040(server)
 		}
+		if f.release.AtLeast("0.9.0") {
+			d.verifyFeaturesOf090(server)
+		}
 	}
 	server.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")
 }

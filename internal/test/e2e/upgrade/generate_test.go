@@ -175,6 +175,9 @@ func (f fixture) writeServerData(server, peer *agent, d dataset) {
 	if f.release.AtLeast("0.4.0") {
 		d.writeFeaturesOf040(server)
 	}
+	if f.release.AtLeast("0.9.0") {
+		d.writeFeaturesOf090(server, peer)
+	}
 	rotateCA(server)
 	for _, w := range [][2]string{
 		{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "@/a//b", "Value": "eA=="}}]`},

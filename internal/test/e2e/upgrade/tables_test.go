@@ -93,6 +93,9 @@ func (all tables) complete(r release) error {
 	if r.AtLeast("0.7.0") {
 		names = append(names, "replication-origins")
 	}
+	if r.AtLeast("0.9.0") {
+		names = append(names, tablesOf090...)
+	}
 	for _, name := range names {
 		if len(all[name]) == 0 {
 			return fmt.Errorf("table %s is empty", name)

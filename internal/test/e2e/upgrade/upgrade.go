@@ -16,7 +16,7 @@
 // Those of 0.2.0 also have KV history, named ports and peerings. Those of 0.3.0 add quotas, health history,
 // cluster registrations and held deletes. Those of 0.4.0 add query conditions, tag overrides and retired CA roots.
 // Those of 0.5.0 and 0.6.0 have the stored format of 0.4.0. Those of 0.7.0 add the origin of a replication source.
-// Those of a patch release have the stored format of its minor version.
+// Those of 0.9.0 add mesh traffic between peers. Those of a patch release have the stored format of its minor version.
 // All keys and tokens in the fixtures are for this test only.
 //
 // The fixtures do not expire: key and session TTLs restart with each leader, the CA root, check TTLs and both histories
