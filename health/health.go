@@ -59,8 +59,8 @@ type Config struct {
 	// DeregisterMin is the shortest deregister_critical_service_after; see checkrule.DeregisterDelay.
 	DeregisterMin time.Duration
 	// Reap is called on its own goroutine when a service check has been critical for its deregister_critical_service_after,
-	// and again after each further period, but not while the check's latest probe has succeeded. It may call any Scheduler method
-	// except Stop. Nil disables deregistration.
+	// and again after each further period, but not while a probe is running or the latest one has succeeded. It may call any Scheduler
+	// method except Stop. Nil disables deregistration.
 	Reap func(serviceID, checkID string)
 }
 

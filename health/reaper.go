@@ -7,7 +7,6 @@ import (
 	"lictor/catalog/checkrule"
 )
 
-// Both are added to the duration of the check's last successful probe.
 const (
 	probeMargin    = 100 * time.Millisecond // a probe that starts closer to the deregistration deadline would miss it
 	earlyProbeLead = time.Second            // how long before the deadline it runs instead
@@ -20,9 +19,9 @@ type reaper struct {
 	timer     *time.Timer
 	stopped   bool
 
-	succeeded   bool          // the latest probe was not critical, whatever the thresholds made of it
-	probeTime   time.Duration // duration of the last successful probe
-	probedEarly bool          // this countdown has had its early probe
+	probing   bool // a probe is running
+	succeeded bool // the latest probe was not critical, whatever the thresholds made of it
+	overdue   bool // one of those has held back the timer, so the next failed probe deregisters
 }
 
 // updateReaper passes a result to the countdown, and keeps the deregistration timer in step with it.
@@ -38,7 +37,6 @@ func (s *Scheduler) updateReaper(e *entry, status string) {
 		return
 	}
 	if after := s.deregisterDelay(e); after > 0 {
-		r.probedEarly = false
 		r.timer = time.AfterFunc(after, func() { s.reap(e, after) })
 	}
 }
@@ -47,16 +45,22 @@ func (s *Scheduler) deregisterDelay(e *entry) time.Duration {
 	return checkrule.DeregisterDelay(e.Definition.DeregisterCriticalServiceAfter, s.conf.DeregisterMin)
 }
 
-// observeProbe suspends deregistration after a successful probe, and resumes it after a failed one. The deadline does not move.
-func (r *reaper) observeProbe(run Run, after time.Duration) {
+// startProbe suspends deregistration until endProbe.
+func (r *reaper) startProbe() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if run.Succeeded {
-		r.probeTime = time.Since(run.Started)
-	} else if r.succeeded && r.timer != nil && r.countdown.Due(after, time.Now()) {
+	r.probing = true
+}
+
+// endProbe resumes deregistration if the probe has failed. The deadline does not move.
+func (r *reaper) endProbe(succeeded bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.probing, r.succeeded = false, succeeded
+	if r.overdue && !succeeded {
+		r.overdue = false
 		r.timer.Reset(0)
 	}
-	r.succeeded = run.Succeeded
 }
 
 // beforeDeadline returns the time until the probe that follows last. That is next, unless the probe would then miss the
@@ -64,16 +68,19 @@ func (r *reaper) observeProbe(run Run, after time.Duration) {
 func (r *reaper) beforeDeadline(last Run, next, after time.Duration) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.timer == nil || r.probedEarly {
+	if r.timer == nil {
 		return next
 	}
-	deadline := r.countdown.Deadline(after)
-	early := deadline.Add(-min(r.probeTime+earlyProbeLead, after/2))
-	if left := time.Until(deadline); left <= 0 || next <= left-r.probeTime-probeMargin || !last.Started.Before(early) {
+	early := r.earlyProbe(after)
+	if left := time.Until(r.countdown.Deadline(after)); left <= 0 || next <= left-probeMargin || !last.Started.Before(early) {
 		return next
 	}
-	r.probedEarly = time.Until(early) < next
 	return min(next, time.Until(early))
+}
+
+// earlyProbe returns the time of the last probe before the deadline. The caller holds mu.
+func (r *reaper) earlyProbe(after time.Duration) time.Time {
+	return r.countdown.Deadline(after).Add(-min(earlyProbeLead, after/2))
 }
 
 // ResetCountdown ends a check's deregister_critical_service_after, so that its next critical result starts a full one. An unknown ID
@@ -99,12 +106,16 @@ func (s *Scheduler) reap(e *entry, after time.Duration) {
 	e.reaper.rearm(after)
 }
 
-// due reports whether the check has been critical for at least after, and is not recovering. The timer can race with a
-// status change.
+// due reports whether the check has been critical for at least after, and is neither recovering nor being probed. The timer can
+// race with a status change.
 func (r *reaper) due(after time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.stopped && !r.succeeded && r.countdown.Due(after, time.Now())
+	if r.timer == nil || !r.countdown.Due(after, time.Now()) {
+		return false
+	}
+	r.overdue = r.probing || r.succeeded
+	return !r.overdue
 }
 
 func (r *reaper) rearm(after time.Duration) {
@@ -133,6 +144,6 @@ func (r *reaper) stop() {
 func (r *reaper) disarm() {
 	if r.timer != nil {
 		r.timer.Stop()
-		r.timer = nil
+		r.timer, r.overdue = nil, false
 	}
 }

@@ -22,7 +22,11 @@ func TestProbeBeforeDeregistration(t *testing.T) {
 	}{
 		{"one failure", 10 * second, 5 * second, 0, 0, "fp", "0s 4s 14s 24s"},
 		{"dead", 10 * second, 5 * second, 0, 0, "f", "0s 4s reap:5s"},
-		{"hung", 10 * second, 5 * second, 0, 0, "fh", "0s 4s reap:5s"},
+		{"hung", 10 * second, 5 * second, 0, 0, "fh", "0s 4s reap:8s"},
+		{"slow first success", 10 * second, 5 * second, 0, 0, "fs", "0s 4s 16s 28s"},
+		{"regular probe across the deadline", 10 * second, 11 * second, 0, 0, "fs", "0s 10s 22s"},
+		{"hung at every deadline", second, 2 * second, 0, 0, "h", "0s 5s reap:9s"},
+		{"slow success below the threshold", 10 * second, 5 * second, 0, 3, "fsf", "0s 4s 16s reap:16s"},
 		{"each countdown", 10 * second, 5 * second, 0, 0, "fpfp", "0s 4s 14s 18s 28s"},
 		{"equal to the interval", 10 * second, 10 * second, 0, 0, "fp", "0s 9s 19s"},
 		{"several intervals", 10 * second, 25 * second, 0, 0, "f", "0s 10s 20s 24s reap:25s"},
@@ -30,7 +34,8 @@ func TestProbeBeforeDeregistration(t *testing.T) {
 		{"timeout just before the deadline", 10 * second, 14500 * time.Millisecond, 0, 0, "fhp", "0s 10s 14s 24s"},
 		{"short interval", second, 2900 * time.Millisecond, 0, 0, "f", "0s 1s 2s reap:2.9s"},
 		{"shortest countdown", 10 * second, 1, 0, 0, "f", "0s 500ms reap:1s"},
-		{"slow target", 10 * second, 8 * second, 0, 0, "sfs", "0s 12s 17s"},
+		{"slow target", 10 * second, 8 * second, 0, 0, "sfs", "0s 12s 19s"},
+		{"timely probe after a slow success", 10 * second, 11 * second, 0, 0, "sfp", "0s 12s 22s"},
 		{"minimum", 10 * second, 5 * second, time.Minute, 0, "f", "0s 10s 20s"},
 		{"no deregistration", 10 * second, 0, 0, 0, "f", "0s 10s 20s"},
 		{"below the threshold", 10 * second, 5 * second, 0, 3, "fwp", "0s 4s 14s 24s"},
@@ -61,6 +66,20 @@ func TestProbeBeforeDeregistration(t *testing.T) {
 			})
 		})
 	}
+}
+
+// If Reap leaves the check in place, it is called again after a full period, and not after each failed probe.
+func TestDelayedDeregistrationKeepsItsPeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var events recorder
+		start := time.Now()
+		s := New(Config{MaxFirstDelay: 1, Reap: func(_, _ string) { events.report("reap", time.Since(start).String()) }})
+		defer s.Stop()
+		d := &catalog.CheckDefinition{Interval: catalog.Duration(time.Second), DeregisterCriticalServiceAfter: catalog.Duration(12 * time.Second)}
+		run(t, s, Check{ID: "c", ServiceID: "web", Definition: d}, func(ctx context.Context) result { return scriptedResult(ctx, 'h') })
+		time.Sleep(40 * time.Second)
+		events.expect(t, "reap: 19s", "reap: 34s")
+	})
 }
 
 func scriptedResult(ctx context.Context, kind byte) result {

@@ -249,13 +249,17 @@ func (s *Scheduler) run(e *entry) {
 	d, started := e.Definition, time.Now()
 	next := interval(d)
 	defer func() { s.reschedule(e, next) }()
+	e.reaper.startProbe()
 	r := e.prober.probe(e.ctx)
 	run := Run{Started: started, Succeeded: r.status != catalog.Critical, Err: r.err}
-	if e.Admit != nil && !e.Admit(run) {
+	admitted := e.Admit == nil || e.Admit(run)
+	if !admitted {
 		e.reaper.reset()
+	}
+	e.reaper.endProbe(run.Succeeded)
+	if !admitted {
 		return
 	}
-	e.reaper.observeProbe(run, s.deregisterDelay(e))
 	output := checkrule.RedactUserinfo(r.output, cmp.Or(d.TCP, d.UDP, d.GRPC, d.H2PING)) // a connection URL in place of an address
 	e.reportMu.Lock()
 	defer e.reportMu.Unlock()

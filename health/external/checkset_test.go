@@ -42,3 +42,39 @@ func TestRecoveringTargetIsNotDeregistered(t *testing.T) {
 		}
 	})
 }
+
+func TestDeregistrationWaitsForRunningProbe(t *testing.T) {
+	for _, recovers := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			var dials atomic.Int32
+			s := newCheckSet(&Config{Log: slog.New(slog.DiscardHandler), DiscardOutput: func() bool { return false },
+				Dial: func(context.Context, string, string) (net.Conn, error) {
+					if dials.Add(1) == 1 {
+						return nil, net.ErrClosed
+					}
+					time.Sleep(5 * time.Second)
+					if !recovers {
+						return nil, net.ErrClosed
+					}
+					conn, _ := net.Pipe()
+					return conn, nil
+				}})
+			defer s.close()
+			s.mu.Lock()
+			s.start("db", check{serviceID: "db", target: &catalog.CheckTarget{TCP: "192.0.2.7:80",
+				DeregisterCriticalServiceAfter: catalog.Duration(15 * time.Second)}}, catalog.Passing)
+			s.checks["db"].verified = time.Now()
+			s.mu.Unlock()
+			s.scheduler.RunNow("db")
+			time.Sleep(14 * time.Second) // the second probe runs from 14 s to 19 s
+			for _, want := range []bool{false, !recovers} {
+				time.Sleep(3 * time.Second)
+				s.mu.Lock()
+				if got := s.checks["db"].deregister; got != want {
+					t.Errorf("recovers %t: deregister is %t, want %t", recovers, got, want)
+				}
+				s.mu.Unlock()
+			}
+		})
+	}
+}
