@@ -175,6 +175,9 @@ func (r *Runner) execute(ctx context.Context, job Job, report *reporter) (int, e
 	})
 	sending.Go(func() { r.watchSession(runCtx, report.session, cancel) })
 	code, err := subprocess.Run(runCtx, subprocess.Command{Args: args, Output: out, Drainer: &r.drainer})
+	if _, abandoned := errors.AsType[*subprocess.AbandonedError](err); abandoned {
+		r.log.Warn("remote exec job could not be ended", "session", report.session, "error", err)
+	}
 	if err != nil {
 		fmt.Fprintf(out, "%s\n", err)
 		code = exitFailure

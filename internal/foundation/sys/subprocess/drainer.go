@@ -20,7 +20,11 @@ type Drainer struct {
 	pipes []*outputPipe
 }
 
+// add takes over a pipe, unless its output has ended.
 func (d *Drainer) add(p *outputPipe) {
+	if p.ended() {
+		return
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.pipes = append(slices.DeleteFunc(d.pipes, (*outputPipe).ended), p)
@@ -44,9 +48,6 @@ func (d *Drainer) Close() {
 type outputPipe struct {
 	readEnd, writeEnd *os.File
 	done              chan struct{} // closed when the goroutine has ended
-
-	mu sync.Mutex // guards to
-	to io.Writer
 }
 
 func newOutputPipe(to io.Writer) (*outputPipe, error) {
@@ -54,31 +55,21 @@ func newOutputPipe(to io.Writer) (*outputPipe, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &outputPipe{readEnd: r, writeEnd: w, done: make(chan struct{}), to: to}
+	p := &outputPipe{readEnd: r, writeEnd: w, done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
 		defer r.Close()
-		_, _ = io.Copy(p, r) // an error ends the output, and the exit code decides the result
+		_, _ = io.Copy(to, r) // an error ends the output, and the exit code decides the result
 	}()
 	return p, nil
 }
 
-func (p *outputPipe) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.to.Write(b)
-}
-
-// finish waits up to outputGrace for the end of the output, and then leaves the pipe to d. Nothing reaches the writer afterwards.
-func (p *outputPipe) finish(d *Drainer) {
+// finish closes this process's copy of the write end, and waits up to outputGrace for the end of the output.
+func (p *outputPipe) finish() {
 	p.writeEnd.Close()
 	select {
 	case <-p.done:
 	case <-time.After(outputGrace):
-		p.mu.Lock()
-		p.to = io.Discard
-		p.mu.Unlock()
-		d.add(p)
 	}
 }
 

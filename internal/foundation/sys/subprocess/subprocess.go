@@ -3,9 +3,12 @@ package subprocess
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,39 +25,114 @@ type Command struct {
 	// Drainer takes over Output's pipe if a background job still holds it after the command has exited. With nil, the pipe
 	// is closed, and the job dies of SIGPIPE at its next write.
 	Drainer *Drainer
+	Started func(pid int) // if set, is called on another goroutine when the process has started
 }
 
-// Run runs a command and returns its exit code, or -1 if a signal ended it. When ctx ends, it kills the command and its
-// descendants. It returns an error if the command cannot start.
+// Run runs a command and returns its exit code, or -1 if a signal ended it. When ctx ends, it kills the command and its descendants.
+// It returns an error if the command cannot start, and an *AbandonedError if it has not ended a second after ctx. A surviving descendant
+// is noticed only with a Drainer. Nothing reaches the writers after Run has returned.
 func Run(ctx context.Context, c Command) (code int, err error) {
-	cmd := exec.CommandContext(ctx, c.Args[0], c.Args[1:]...)
-	output := c.Output
+	var cmd *exec.Cmd
+	if err := Await(ctx, c.Args[0]+" did not start: the file system did not respond", func() {
+		cmd = exec.CommandContext(ctx, c.Args[0], c.Args[1:]...) // searches PATH
+		if cmd.Err == nil {
+			preload(cmd.Path)
+		}
+	}); err != nil {
+		return -1, err
+	}
+	output, stderr := &detachableWriter{to: c.Output}, &detachableWriter{to: c.Stderr}
+	defer output.detach()
+	defer stderr.detach()
+	p := &process{Group: Group{Cmd: cmd}, started: c.Started}
+	cmd.Stdin, cmd.Stdout = c.Stdin, output
 	if c.Drainer != nil {
-		p, err := newOutputPipe(c.Output)
-		if err != nil {
+		if p.pipe, err = newOutputPipe(output); err != nil {
 			return -1, err
 		}
-		defer p.finish(c.Drainer)
-		output = p.writeEnd
+		defer c.Drainer.add(p.pipe)
+		cmd.Stdout = p.pipe.writeEnd
 	}
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, output, output
+	cmd.Stderr = cmd.Stdout
 	if c.Stderr != nil {
-		cmd.Stderr = c.Stderr
+		cmd.Stderr = stderr
 	}
 	if len(c.Env) > 0 {
 		cmd.Env = append(os.Environ(), c.Env...)
 	}
-	cmd.WaitDelay = outputGrace
-	group := &Group{Cmd: cmd}
-	cmd.Cancel = func() error { return group.Signal(os.Kill) }
-	if err := group.Start(); err != nil {
-		return -1, err
+	cmd.WaitDelay, cmd.Cancel = outputGrace, p.kill
+	return p.await(ctx)
+}
+
+// A process is one run of a Command.
+type process struct {
+	Group
+	started func(pid int) // may be nil
+	pipe    *outputPipe   // nil without a Drainer
+	err     error         // set before exited
+
+	pid            atomic.Int64
+	killed, exited atomic.Bool
+}
+
+// await runs the process, and returns the results of Run.
+func (p *process) await(ctx context.Context) (code int, err error) {
+	_ = Await(ctx, "", p.run) // it also gives up on a background job's output, which is no fault
+	if !p.exited.Load() || (p.killed.Load() && p.running(ctx)) {
+		return -1, &AbandonedError{fmt.Sprintf("process %d (%s) or one of its children could not be killed", p.pid.Load(), p.Cmd.Path), p.running}
 	}
-	err = group.Wait()
-	if cmd.ProcessState == nil {
-		return -1, err
+	if p.Cmd.ProcessState == nil {
+		return -1, p.err
 	}
-	return cmd.ProcessState.ExitCode(), nil
+	return p.Cmd.ProcessState.ExitCode(), nil
+}
+
+// run starts the process, and waits for it and then for the end of its output.
+func (p *process) run() {
+	if p.pipe != nil {
+		defer p.pipe.finish()
+	}
+	defer p.exited.Store(true)
+	if p.err = p.Start(); p.err != nil {
+		return
+	}
+	p.pid.Store(int64(p.Cmd.Process.Pid))
+	if p.started != nil {
+		p.started(p.Cmd.Process.Pid)
+	}
+	p.err = p.Wait()
+}
+
+func (p *process) kill() error {
+	p.killed.Store(true)
+	return p.Signal(os.Kill)
+}
+
+// running reports whether the process is alive, or a descendant holds its output open. The process group would also count zombies.
+func (p *process) running(context.Context) bool {
+	return !p.exited.Load() || (p.pipe != nil && !p.pipe.ended())
+}
+
+// A detachableWriter lets the output of a process outlive the writer that it was meant for.
+type detachableWriter struct {
+	mu sync.Mutex // guards to
+	to io.Writer
+}
+
+func (w *detachableWriter) Write(b []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.to == nil {
+		return len(b), nil
+	}
+	return w.to.Write(b)
+}
+
+// detach discards all further output.
+func (w *detachableWriter) detach() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.to = nil
 }
 
 // Shell is ShellFrom with the environment of this process.
