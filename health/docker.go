@@ -25,6 +25,8 @@ const (
 	maxDockerResponse = 1 << 20 // bytes of JSON
 )
 
+var errDockerNotFound = errors.New("docker: 404 Not Found")
+
 // A dockerProber runs a command in a container through the Docker API and interprets its exit code like a script's. Args are sent
 // unchanged, even if the definition sets Shell, as in Consul.
 type dockerProber struct {
@@ -73,7 +75,7 @@ func (p *dockerProber) probe(ctx context.Context) result {
 	code, err := p.exec(ctx, out)
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return timedOut(p.timeout, out)
+		return timedOut(p.timeout, out, err)
 	case err != nil:
 		return failed(err)
 	}
@@ -90,6 +92,10 @@ func (p *dockerProber) exec(ctx context.Context, out io.Writer) (code int, err e
 	path := "/exec/" + url.PathEscape(created.Id)
 	startOptions := map[string]any{"Detach": false, "Tty": false}
 	if err := p.call(ctx, path+"/start", startOptions, func(r io.Reader) error { return demultiplex(out, r) }); err != nil {
+		if ctx.Err() != nil {
+			err = &subprocess.AbandonedError{Reason: "Docker cannot kill the command in container " + p.container,
+				Running: func(ctx context.Context) bool { return p.running(ctx, path) }}
+		}
 		return -1, err
 	}
 	var state struct {
@@ -103,6 +109,13 @@ func (p *dockerProber) exec(ctx context.Context, out io.Writer) (code int, err e
 		return -1, errors.New("docker: command returned no exit code")
 	}
 	return *state.ExitCode, nil
+}
+
+// running reports whether a command may still be running. One that the daemon no longer knows has ended.
+func (p *dockerProber) running(ctx context.Context, path string) bool {
+	var state struct{ Running bool }
+	err := p.call(ctx, path+"/json", nil, decodeJSON(&state))
+	return state.Running || (err != nil && !errors.Is(err, errDockerNotFound))
 }
 
 // call sends a POST, or a GET if body is nil, and passes a successful response's body to read.
@@ -125,6 +138,9 @@ func (p *dockerProber) call(ctx context.Context, path string, body any, read fun
 		return fmt.Errorf("docker: %w", err)
 	}
 	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusNotFound {
+		return fmt.Errorf("%w: %s", errDockerNotFound, daemonError(resp.Body))
+	}
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
 		return fmt.Errorf("docker: %s: %s", resp.Status, daemonError(resp.Body))
 	}

@@ -101,12 +101,13 @@ type Run struct {
 type result struct {
 	status, output string
 	err            error // see Run.Err
+	abandoned      error // a *subprocess.AbandonedError if the run could not be ended
 }
 
 func passing(output string) result  { return result{status: catalog.Passing, output: output} }
 func warning(output string) result  { return result{status: catalog.Warning, output: output} }
 func critical(output string) result { return result{status: catalog.Critical, output: output} }
-func failed(err error) result       { return result{catalog.Critical, err.Error(), err} }
+func failed(err error) result       { return result{status: catalog.Critical, output: err.Error(), err: err} }
 
 // A prober runs a check once. It enforces its own timeout and returns promptly when ctx ends.
 type prober interface {

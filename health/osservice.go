@@ -18,26 +18,31 @@ import (
 type osServiceProber struct {
 	systemctl, service string
 	timeout            time.Duration
+	drainer            *subprocess.Drainer
 }
 
 func newOSService(env environment, d *catalog.CheckDefinition) (prober, error) {
-	return &osServiceProber{env.systemctl, d.OSService, timeout(d, DefaultTimeout)}, nil
+	return &osServiceProber{env.systemctl, d.OSService, timeout(d, DefaultTimeout), env.drainer}, nil
 }
 
 func (p *osServiceProber) probe(ctx context.Context) result {
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	defer cancel()
+	out := subprocess.NewTail(DefaultOutputMaxSize)
 	if runtime.GOOS == "windows" {
-		return p.probeWindows()
+		var r result
+		if err := subprocess.Await(ctx, "the service control manager did not respond", func() { r = p.probeWindows() }); err != nil {
+			return timedOut(p.timeout, out, err)
+		}
+		return r
 	}
 	if runtime.GOOS != "linux" {
 		return critical(fmt.Sprintf("OS service checks need systemd; they are not supported on %s", runtime.GOOS))
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.timeout)
-	defer cancel()
-	out := subprocess.NewTail(DefaultOutputMaxSize)
-	code, err := subprocess.Run(ctx, subprocess.Command{Args: []string{p.systemctl, "is-active", "--", p.service}, Output: out})
+	code, err := subprocess.Run(ctx, subprocess.Command{Args: []string{p.systemctl, "is-active", "--", p.service}, Output: out, Drainer: p.drainer})
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return timedOut(p.timeout, out)
+		return timedOut(p.timeout, out, err)
 	case errors.Is(err, exec.ErrNotFound):
 		return critical("OS service checks need systemd: systemctl is not installed")
 	case err != nil:

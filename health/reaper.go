@@ -83,6 +83,14 @@ func (r *reaper) earlyProbe(after time.Duration) time.Time {
 	return r.countdown.Deadline(after).Add(-min(earlyProbeLead, after/2))
 }
 
+// needsProbe reports whether the early probe is due, if the latest probe started at last.
+func (r *reaper) needsProbe(last time.Time, after time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	early := r.earlyProbe(after)
+	return r.timer != nil && last.Before(early) && !time.Now().Before(early)
+}
+
 // ResetCountdown ends a check's deregister_critical_service_after, so that its next critical result starts a full one. An unknown ID
 // is ignored.
 func (s *Scheduler) ResetCountdown(id string) {

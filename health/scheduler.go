@@ -47,6 +47,7 @@ type entry struct {
 	deadline time.Time // when a TTL check expires
 
 	reaper reaper
+	hung   *hungRuns // nil until a run could not be ended; only runs use it
 }
 
 // New returns a Scheduler without checks. The caller must call Stop.
@@ -147,7 +148,7 @@ func (e *entry) stop() {
 	e.reaper.stop()
 }
 
-// Stop cancels all checks and waits for runs and reports in flight. It may be called repeatedly.
+// Stop cancels all checks and waits for runs and reports in flight. It abandons a run that cannot be ended. It may be called repeatedly.
 func (s *Scheduler) Stop() {
 	s.mu.Lock()
 	s.stopped = true
@@ -250,7 +251,7 @@ func (s *Scheduler) run(e *entry) {
 	next := interval(d)
 	defer func() { s.reschedule(e, next) }()
 	e.reaper.startProbe()
-	r := e.prober.probe(e.ctx)
+	r := s.probe(e)
 	run := Run{Started: started, Succeeded: r.status != catalog.Critical, Err: r.err}
 	admitted := e.Admit == nil || e.Admit(run)
 	if !admitted {

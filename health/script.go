@@ -28,7 +28,7 @@ func (p *scriptProber) probe(ctx context.Context) result {
 	out := subprocess.NewTail(p.limit)
 	code, err := subprocess.Run(ctx, subprocess.Command{Args: p.args, Output: out, Drainer: p.drainer})
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return timedOut(p.timeout, out)
+		return timedOut(p.timeout, out, err)
 	}
 	if err != nil {
 		return failed(err)
@@ -36,13 +36,16 @@ func (p *scriptProber) probe(ctx context.Context) result {
 	return exited(code, out)
 }
 
-// timedOut returns the result of a command that exceeded its timeout.
-func timedOut(after time.Duration, out *subprocess.Tail) result {
-	text := fmt.Sprintf("Timed out (%s) running check", after)
-	if out.Total() > 0 {
-		text += "\n\n" + out.Text()
+// timedOut returns the result of a command that exceeded its timeout, and whose run returned err.
+func timedOut(after time.Duration, out *subprocess.Tail, err error) result {
+	r := critical(fmt.Sprintf("Timed out (%s) running check", after))
+	if run, ok := errors.AsType[*subprocess.AbandonedError](err); ok {
+		r.abandoned = run
 	}
-	return critical(text)
+	if out.Total() > 0 {
+		r.output += "\n\n" + out.Text()
+	}
+	return r
 }
 
 // exited returns the result for a command's exit code.
