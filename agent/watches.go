@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -81,13 +82,15 @@ func (w *watches) startWatches(api http.Handler, metrics *telemetry.Registry, de
 	return nil
 }
 
-// stopWatches kills all handlers and waits for them.
+// stopWatches kills all handlers and waits for them, but only a second for those that cannot be killed.
 func (w *watches) stopWatches() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stopped = true
 	for _, h := range w.all() {
 		h.kill()
+	}
+	for _, h := range w.all() {
 		<-h.done
 	}
 	w.drainer.Close()
@@ -157,10 +160,11 @@ func (w *watches) start(d watch.Definition) *runningWatch {
 	ctx, cancel := context.WithCancel(w.ctx)
 	queryCtx, endQuery := context.WithCancel(ctx)
 	h := &runningWatch{endQuery: endQuery, kill: cancel, done: make(chan struct{}), singleton: d.Singleton}
-	if script, ok := d.Handler.(*watch.Script); ok {
-		d.Handler = &watch.Script{Args: script.Args, Line: script.Line, Drainer: &w.drainer}
-	}
 	log := w.Log.With("module", "agent.watch", "type", d.Type)
+	if script, ok := d.Handler.(*watch.Script); ok {
+		target := cmp.Or(d.Key, d.Prefix, d.Name, d.Service, d.ServiceID, d.State)
+		d.Handler = &watch.Script{Args: script.Args, Line: script.Line, Drainer: &w.drainer, Log: log.With("target", target)}
+	}
 	source := &localAPI{handler: w.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
 	handle := func(ctx context.Context, c watch.Change) error { return h.handle(ctx, d.Handler, c, log) }
 	w.tasks.Go(func() {

@@ -2,15 +2,19 @@ package watch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 
+	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/httpheader"
 	"lictor/internal/foundation/sys/httptransport"
 	"lictor/internal/foundation/sys/subprocess"
@@ -35,6 +39,8 @@ type Script struct {
 	Line string // shell command, used instead of Args
 	// Drainer keeps the command's background jobs alive. It may be nil.
 	Drainer *subprocess.Drainer `json:"-"`
+	// Log is told about a command that takes long or cannot be killed. It may be nil.
+	Log *slog.Logger `json:"-"`
 }
 
 // Handle implements Handler. The command has no timeout.
@@ -43,9 +49,15 @@ func (s *Script) Handle(ctx context.Context, c Change) (string, error) {
 	if s.Line != "" {
 		args = subprocess.Shell(s.Line)
 	}
+	log := cmp.Or(s.Log, slog.New(slog.DiscardHandler)).With("program", args[0], "index", c.Index)
+	var pid atomic.Int64
+	defer warnWhileRunning(log, &pid)()
 	out := subprocess.NewTail(maxOutput)
 	code, err := subprocess.Run(ctx, subprocess.Command{Args: args, Output: out, Drainer: s.Drainer, Stdin: bytes.NewReader(c.line()),
-		Env: []string{"CONSUL_INDEX=" + strconv.FormatUint(c.Index, 10)}})
+		Env: []string{"CONSUL_INDEX=" + strconv.FormatUint(c.Index, 10)}, Started: func(n int) { pid.Store(int64(n)) }})
+	if _, abandoned := errors.AsType[*subprocess.AbandonedError](err); abandoned {
+		log.Warn("watch handler could not be ended", "error", err)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return out.Text(), ctx.Err()
@@ -57,6 +69,23 @@ func (s *Script) Handle(ctx context.Context, c Change) (string, error) {
 		return out.Text(), fmt.Errorf("exit status %d", code)
 	}
 	return out.Text(), nil
+}
+
+// warnWhileRunning warns after a minute, and then at growing intervals of up to an hour, until stop is called.
+func warnWhileRunning(log *slog.Logger, pid *atomic.Int64) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	started := time.Now()
+	go func() {
+		for backoff := (retry.Backoff{Min: time.Minute, Max: time.Hour}); backoff.Sleep(ctx) == nil; {
+			elapsed := time.Since(started).Round(time.Second)
+			if n := pid.Load(); n != 0 {
+				log.Warn("watch handler is still running, and later changes wait for it; kill the process if it hangs", "pid", n, "elapsed", elapsed)
+			} else {
+				log.Warn("watch handler has not started: the file system does not respond", "elapsed", elapsed)
+			}
+		}
+	}()
+	return cancel
 }
 
 // An HTTP handler sends the change as JSON to a URL, with its index in the X-Consul-Index header.
