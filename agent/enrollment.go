@@ -39,7 +39,7 @@ func OpenEnrollment(c *config.Config, network gossip.Network) (*enroll.Host, err
 }
 
 func (tr *transport) openHost() (*enroll.Host, error) {
-	return enroll.Open(enroll.Config{Settings: tr.current.Load, Keyring: &tr.keyring, Dial: tr.lan().Dial, Discover: join.Discover,
+	return enroll.Open(enroll.Config{Settings: tr.current.Load, Keyring: &tr.keyring, Dial: tr.lan().Dial, Discover: new(join.Discoverer).Discover,
 		DialFrom: func(ctx context.Context, source netip.Addr, address string) (net.Conn, error) {
 			return tr.from(source).Dial(ctx, address)
 		}})

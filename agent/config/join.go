@@ -1,10 +1,13 @@
 package config
 
 import (
+	"context"
 	"net"
 	"strconv"
 	"strings"
 	"time"
+
+	"lictor/internal/foundation/abandon"
 )
 
 // Join configures how the agent joins and leaves the cluster.
@@ -42,7 +45,8 @@ func joinAddresses(r *report, key string, texts []string) []string {
 		found, err := []string{text}, error(nil)
 		switch {
 		case IsCloudAutoJoin(text):
-			if _, err := DiscoverPrograms(); err != nil {
+			lookup := &abandon.Runner{Timeout: 2 * time.Second} // a warning must not hold up a start or a reload
+			if _, err := abandon.Do(context.Background(), lookup, "its program was not found in PATH", DiscoverPrograms); err != nil {
 				r.warn("%s uses cloud auto-join, but %s", key, err) // omit the query, which may contain secrets
 			}
 		case strings.Contains(text, "{{"):

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"lictor/agent/config"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/sys/subprocess"
 )
 
@@ -21,8 +23,30 @@ const (
 	maxDiscoverOutput = 64 << 10
 )
 
+// A Discoverer runs the programs of cloud auto-join, and pauses if their runs cannot be ended. The zero value is ready to use, and it is
+// safe for concurrent use.
+type Discoverer struct {
+	throttles sync.Map // a *subprocess.Throttle for each step that has been abandoned
+}
+
+// throttled calls run, unless the runs of the same step are piling up.
+func (d *Discoverer) throttled(ctx context.Context, step string, run func() error) error {
+	throttle, known := d.throttles.Load(step)
+	if known {
+		if err := throttle.(*subprocess.Throttle).Admit(ctx, false); err != nil {
+			return err
+		}
+	}
+	err := run()
+	if _, abandoned := errors.AsType[*subprocess.AbandonedError](err); !abandoned && !known {
+		return err
+	}
+	throttle, _ = d.throttles.LoadOrStore(step, new(subprocess.Throttle))
+	return errors.Join(err, throttle.(*subprocess.Throttle).Record(err))
+}
+
 // Discover replaces cloud auto-join entries with addresses. On error it also returns the partial result.
-func Discover(ctx context.Context, addresses []string) ([]string, error) {
+func (d *Discoverer) Discover(ctx context.Context, addresses []string) ([]string, error) {
 	var found []string
 	var errs error
 	for _, address := range addresses {
@@ -30,17 +54,29 @@ func Discover(ctx context.Context, addresses []string) ([]string, error) {
 			found = append(found, address)
 			continue
 		}
-		more, err := runDiscover(ctx, address)
+		more, err := d.runDiscover(ctx, address)
 		found, errs = append(found, more...), errors.Join(errs, err)
 	}
 	return found, errs
 }
 
 // runDiscover returns the addresses for one cloud auto-join entry. The first program that succeeds decides, even if it finds none.
-func runDiscover(ctx context.Context, entry string) ([]string, error) {
-	programs, errs := config.DiscoverPrograms()
+func (d *Discoverer) runDiscover(ctx context.Context, entry string) ([]string, error) {
+	var programs []config.DiscoverProgram
+	var errs error
+	lookup, cancel := context.WithTimeout(ctx, abandon.FileTimeout)
+	defer cancel()
+	if err := d.throttled(ctx, "PATH", func() error {
+		return subprocess.Await(lookup, "a directory in PATH did not respond", func() { programs, errs = config.DiscoverPrograms() })
+	}); err != nil {
+		return nil, fmt.Errorf("cloud auto-join: %w", err)
+	}
 	for _, program := range programs {
-		found, code, err := runDiscoverProgram(ctx, program, entry)
+		found, code := []string(nil), -1
+		err := d.throttled(ctx, program.Path+" "+entry, func() (err error) {
+			found, code, err = runDiscoverProgram(ctx, program, entry)
+			return err
+		})
 		if err == nil {
 			return found, nil
 		}

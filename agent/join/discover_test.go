@@ -1,11 +1,14 @@
 package join
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"lictor/internal/foundation/sys/subprocess"
 )
 
 // Cloud auto-join runs the discover command and merges its output with the static addresses.
@@ -29,7 +32,7 @@ func TestDiscover(t *testing.T) {
 		if c.script != "" {
 			installScript(c.script)
 		}
-		got, err := Discover(t.Context(), []string{entry, "10.0.0.9"})
+		got, err := new(Discoverer).Discover(t.Context(), []string{entry, "10.0.0.9"})
 		if !slices.Equal(got, strings.Fields(c.want)) || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%s: %q, %v", c.script, got, err)
 		}
@@ -58,9 +61,25 @@ func TestDiscoverHelper(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got, err := Discover(t.Context(), []string{entry})
+		got, err := new(Discoverer).Discover(t.Context(), []string{entry})
 		if strings.Join(got, " ") != c.want || (err == nil) != (c.err == "") || (err != nil && !strings.Contains(err.Error(), c.err)) {
 			t.Errorf("%+v: %q, %v", c, got, err)
 		}
+	}
+}
+
+// A query that works neither ends the pause of one that hangs, nor waits for it.
+func TestHungDiscoveryPausesOnlyItself(t *testing.T) {
+	var d Discoverer
+	hung, healthy := 0, 0
+	for range 10 {
+		_ = d.throttled(t.Context(), "hung", func() error {
+			hung++
+			return &subprocess.AbandonedError{Running: func(context.Context) bool { return true }}
+		})
+		_ = d.throttled(t.Context(), "healthy", func() error { healthy++; return nil })
+	}
+	if hung != 3 || healthy != 10 {
+		t.Errorf("%d hung and %d healthy runs, want 3 and 10", hung, healthy)
 	}
 }

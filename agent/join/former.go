@@ -66,7 +66,7 @@ func (l *Loop) stepFormer(ctx context.Context, next action, s situation) time.Du
 
 func (l *Loop) find(ctx context.Context, s *search) (found bool) {
 	if time.Now().After(s.discoveryDue) {
-		s.addresses, _ = Discover(ctx, l.cfg.Addresses()) // the former servers' addresses are tried in any case
+		s.addresses, _ = l.discoverer.Discover(ctx, l.cfg.Addresses()) // the former servers' addresses are tried in any case
 		s.discoveryDue = time.Now().Add(s.discoveries.Next())
 	}
 	s.server, found = l.former().Find(ctx, s.addresses, func(m gossip.Member) bool { return l.hasLeader(ctx, m) })

@@ -47,6 +47,8 @@ type Loop struct {
 	ready   chan Source
 	sources [Former + 1]source
 	search  *search // of Former; nil unless the agent is away
+
+	discoverer Discoverer
 }
 
 type source struct {
@@ -149,7 +151,7 @@ func (l *Loop) stepRetryJoin(ctx context.Context, next action, s situation) time
 		if s.unmet != src.logged {
 			l.cfg.Log.Info("looking for servers to join", "by", l.cfg.Key, "reason", s.unmet)
 		}
-		addresses, err := Discover(ctx, l.cfg.Addresses())
+		addresses, err := l.discoverer.Discover(ctx, l.cfg.Addresses())
 		err = errors.Join(err, l.cfg.Pool.Reconnect(ctx, addresses, l.cfg.Goal.check))
 		delay := src.backoff.Next()
 		if err != nil && l.active(ctx) && l.cfg.Goal.Unmet() != "" {
@@ -170,7 +172,7 @@ func (l *Loop) stepStartup(ctx context.Context, next action, src *source) time.D
 		if src.attempts++; src.attempts == 1 {
 			src.due = time.Now()
 		}
-		addresses, discoverErr := Discover(ctx, l.cfg.Addresses())
+		addresses, discoverErr := l.discoverer.Discover(ctx, l.cfg.Addresses())
 		if n, err := l.cfg.Pool.Join(ctx, addresses); n == 0 {
 			return l.startupFailed(ctx, src, addresses, errors.Join(discoverErr, err))
 		}
