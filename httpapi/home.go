@@ -40,6 +40,8 @@ func (s *Server) redirectToUI(w http.ResponseWriter, r *http.Request) {
 // setConfiguredHeaders sets the headers from http_config.response_headers.
 func (s *Server) setConfiguredHeaders(h http.Header) {
 	for k, v := range s.ResponseHeaders {
-		h.Set(k, v)
+		if !strings.EqualFold(k, "Connection") || h.Get(k) != "close" { // see ServeConn
+			h.Set(k, v)
+		}
 	}
 }

@@ -2,18 +2,23 @@ package listener
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"lictor/internal/foundation/linger"
 )
 
-// An address holds the connections and writes of one client address. ConnLimiter.mu guards it.
+// An address holds the connections and writes of one client address.
 type address struct {
+	idle atomic.Int32 // connections without uses; atomic, so that a read takes no lock
+
+	// ConnLimiter.mu guards the fields below.
 	conns     int
 	unstarted []*connection // whose first request has not begun, in the order of accepting
 	writes    []*Request    // in flight, oldest first
@@ -27,6 +32,12 @@ type connection struct {
 	descriptor int           // -1 if unknown
 	started    chan struct{} // closed when it leaves from.unstarted
 	start      sync.Once
+	oneRequest bool // it was admitted beyond the limit
+
+	// uses counts the reasons to be busy: the wait for the first request, each request in flight, and being closed.
+	// A connection for one request never gives up the first.
+	uses atomic.Int32
+	used atomic.Bool // a request has begun
 
 	// ConnLimiter.mu guards the fields below.
 	writes           int
@@ -37,10 +48,9 @@ type connectionKey struct{}
 
 // ConnContext prepares a connection for Begin. It must be set as http.Server.ConnContext.
 func (c *ConnLimiter) ConnContext(ctx context.Context, conn net.Conn) context.Context {
-	tracked := &connection{limiter: c, host: hostOf(conn), descriptor: descriptorOf(conn), started: make(chan struct{})}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	tracked.from, c.conns[conn] = c.addresses[tracked.host], tracked
+	tracked := c.conns[beneathTLS(conn)]
 	tracked.from.unstarted = append(tracked.from.unstarted, tracked)
 	return context.WithValue(ctx, connectionKey{}, tracked)
 }
@@ -50,13 +60,34 @@ func (c *ConnLimiter) ConnState(conn net.Conn, state http.ConnState) {
 	if state != http.StateClosed && state != http.StateHijacked {
 		return
 	}
+	conn = beneathTLS(conn)
 	c.mu.Lock()
 	tracked := c.conns[conn]
 	delete(c.conns, conn)
+	tracked.addUse()
 	tracked.closed = true
 	tracked.releaseIfUnused()
 	c.mu.Unlock()
 	tracked.markStarted()
+}
+
+func beneathTLS(conn net.Conn) net.Conn {
+	if secure, ok := conn.(*tls.Conn); ok {
+		return secure.NetConn()
+	}
+	return conn
+}
+
+func (c *connection) addUse() {
+	if c.uses.Add(1) == 1 {
+		c.from.idle.Add(-1)
+	}
+}
+
+func (c *connection) endUse() {
+	if c.uses.Add(-1) == 0 {
+		c.from.idle.Add(1)
+	}
 }
 
 // releaseIfUnused needs ConnLimiter.mu. Only an HTTP/2 connection closes before its handlers return.

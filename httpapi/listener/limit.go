@@ -13,7 +13,9 @@ import (
 	"lictor/internal/foundation/ratelimit"
 )
 
-// ConnLimiter limits connections per client address.
+// ConnLimiter limits connections per client address. An address at its limit gets further connections for one request each, while
+// fewer than the limit are busy, so that a program that leaks idle connections cannot lock out its host. Those further connections
+// are always busy, so an address holds at most twice the limit. No idle connection is closed: its client may be about to send.
 type ConnLimiter struct {
 	max      atomic.Int64 // 0 means no limit
 	log      *slog.Logger
@@ -22,7 +24,7 @@ type ConnLimiter struct {
 
 	mu        sync.Mutex // guards the fields below
 	addresses map[string]*address
-	conns     map[net.Conn]*connection
+	conns     map[net.Conn]*connection // by the connection beneath TLS
 }
 
 // A limitListener rejects excess connections with status 429.
@@ -41,11 +43,11 @@ func tooManyResponse() []byte {
 		"Retry-After: 1\r\nConnection: close\r\n\r\n%s", len(body), body)
 }
 
-// Accept returns the next connection within the limit.
+// Accept returns the next connection that the limiter admits.
 func (l *limitListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
-		if err != nil || l.limiter.acquire(conn) {
+		if err != nil || l.limiter.acquire(conn) != nil {
 			return conn, err
 		}
 		conn.SetWriteDeadline(time.Now().Add(time.Second))
@@ -57,29 +59,40 @@ func (l *limitListener) Accept() (net.Conn, error) {
 // SetLimit changes the limit for new connections.
 func (c *ConnLimiter) SetLimit(n int) { c.max.Store(int64(max(n, 0))) }
 
-// acquire counts a connection, or logs that it exceeds the limit.
-func (c *ConnLimiter) acquire(conn net.Conn) bool {
-	host := hostOf(conn)
-	admitted := c.add(host)
-	if !admitted && c.warnings.Allow(host) {
-		c.log.Warn("refused an HTTP connection because its address has too many: "+tooManyAdvice, "from", host, "limit", c.max.Load())
+// acquire counts a connection. It returns nil if the connection must be refused, and logs an address that is at its limit.
+func (c *ConnLimiter) acquire(conn net.Conn) *connection {
+	tracked := &connection{limiter: c, host: hostOf(conn), descriptor: descriptorOf(conn), started: make(chan struct{})}
+	host, limit := tracked.host, int(c.max.Load())
+	if !c.add(conn, tracked, limit) {
+		if c.warnings.Allow(host) {
+			c.log.Warn("refused an HTTP connection because its address has too many: "+tooManyAdvice, "from", host, "limit", limit)
+		}
+		return nil
 	}
-	return admitted
+	if tracked.oneRequest && c.warnings.Allow("idle "+host) {
+		c.log.Warn("limited an HTTP connection to one request because its address has too many: look for a program that leaks idle connections, or "+
+			tooManyAdvice, "from", host, "limit", limit)
+	}
+	return tracked
 }
 
-func (c *ConnLimiter) add(host string) bool {
+func (c *ConnLimiter) add(conn net.Conn, tracked *connection, limit int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	from := c.addresses[host]
+	from := c.addresses[tracked.host]
 	if from == nil {
 		from = new(address)
-		c.addresses[host] = from
+		c.addresses[tracked.host] = from
 	}
 	// Reads whose clients have closed have a limit of their own, so that they cannot lock out the retries.
-	if limit := int(c.max.Load()); limit > 0 && from.conns-c.closed.Reads(host) >= limit {
+	open := from.conns - c.closed.Reads(tracked.host)
+	tracked.oneRequest = limit > 0 && open >= limit
+	if tracked.oneRequest && open-int(from.idle.Load()) >= limit {
 		return false
 	}
 	from.conns++
+	tracked.from, c.conns[conn] = from, tracked
+	tracked.uses.Store(1)
 	return true
 }
 
@@ -87,6 +100,7 @@ func (c *ConnLimiter) add(host string) bool {
 func (c *ConnLimiter) release(conn net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	delete(c.conns, conn)
 	c.remove(hostOf(conn))
 }
 

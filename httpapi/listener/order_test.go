@@ -19,7 +19,7 @@ import (
 // beginOn starts a request with a large body on a new connection. It returns nil if the limiter refuses that.
 func beginOn(c *ConnLimiter, kind linger.Kind, scope Scope) (q *Request, closeConn func()) {
 	conn, _ := net.Pipe()
-	if !c.acquire(conn) {
+	if c.acquire(conn) == nil {
 		return nil, nil
 	}
 	ctx, cancel := context.WithCancel(c.ConnContext(context.Background(), conn))
@@ -91,10 +91,10 @@ func TestOnlyClosedWritesUseUpConnections(t *testing.T) {
 		if write == nil {
 			t.Fatal("a closed read locked its client out")
 		}
-		if closeWrite(); limiter.add("pipe") {
+		if closeWrite(); admit(limiter) != refused {
 			t.Error("a closed write does not count")
 		}
-		if write.Finish(); !limiter.add("pipe") {
+		if write.Finish(); admit(limiter) != keepAlive {
 			t.Error("a finished write still counts")
 		}
 	})

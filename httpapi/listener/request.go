@@ -39,6 +39,9 @@ func (q *Request) Value(key any) any {
 // Begin starts a request on a connection from ConnLimiter.ConnContext. The caller must serve its HTTP field, and then call Finish.
 func Begin(r *http.Request, kind linger.Kind, scope Scope) *Request {
 	conn := r.Context().Value(connectionKey{}).(*connection)
+	if conn.used.Swap(true) || conn.oneRequest { // otherwise the request takes over the connection's first use
+		conn.addUse()
+	}
 	q := &Request{client: r.Context(), conn: conn, isWrite: kind == linger.Write, scope: scope}
 	q.Start(q.client, &conn.limiter.closed, conn.host, kind)
 	q.HTTP = *r.WithContext(q)
@@ -61,7 +64,11 @@ func (q *Request) Finish() {
 		q.leaveOrder()
 	}
 	q.End()
+	q.conn.endUse()
 }
+
+// MustClose reports whether the response needs "Connection: close", because the connection was admitted for one request.
+func (q *Request) MustClose() bool { return q.conn.oneRequest }
 
 // ReadOnly reports that ctx's request writes nothing more, so that no write waits for its response.
 func ReadOnly(ctx context.Context) {

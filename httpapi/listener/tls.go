@@ -16,6 +16,7 @@ type tlsListener struct {
 	net.Listener
 	limiter   *ConnLimiter
 	config    *tls.Config
+	http1     *tls.Config // for connections beyond the limit
 	timeout   time.Duration
 	log       *slog.Logger
 	rejecting chan struct{} // semaphore of size maxRejecting
@@ -34,10 +35,26 @@ func TLS(l net.Listener, c *ConnLimiter, config *tls.Config, timeout time.Durati
 	if timeout <= 0 {
 		timeout = HeaderTimeout
 	}
-	s := &tlsListener{Listener: l, limiter: c, config: config, timeout: timeout, log: log, rejecting: make(chan struct{}, maxRejecting),
-		ready: make(chan net.Conn), failed: make(chan error), closed: make(chan struct{})}
+	s := &tlsListener{Listener: l, limiter: c, config: config, http1: withoutHTTP2(config), timeout: timeout, log: log,
+		rejecting: make(chan struct{}, maxRejecting), ready: make(chan net.Conn), failed: make(chan error), closed: make(chan struct{})}
 	s.running.Go(s.acceptLoop)
 	return s
+}
+
+// withoutHTTP2 returns a copy of config that offers only HTTP/1.1.
+func withoutHTTP2(config *tls.Config) *tls.Config {
+	http1 := config.Clone()
+	http1.NextProtos = []string{"http/1.1"}
+	if config.GetConfigForClient != nil {
+		http1.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			current, err := config.GetConfigForClient(hello)
+			if current == nil {
+				return nil, err
+			}
+			return withoutHTTP2(current), err
+		}
+	}
+	return http1
 }
 
 // acceptLoop accepts connections until the listener fails or is closed.
@@ -61,7 +78,11 @@ func (s *tlsListener) acceptLoop() {
 
 // handshake passes the connection to Accept after a successful handshake, or closes it.
 func (s *tlsListener) handshake(conn net.Conn) {
-	admitted := s.limiter.acquire(conn)
+	tracked, config := s.limiter.acquire(conn), s.config
+	admitted := tracked != nil
+	if !admitted || tracked.oneRequest {
+		config = s.http1
+	}
 	if !admitted {
 		select {
 		case s.rejecting <- struct{}{}:
@@ -83,7 +104,7 @@ func (s *tlsListener) handshake(conn net.Conn) {
 		case <-stop:
 		}
 	}()
-	tlsConn := tls.Server(conn, s.config)
+	tlsConn := tls.Server(conn, config)
 	err := tlsConn.HandshakeContext(ctx)
 	switch {
 	case err != nil:
