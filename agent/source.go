@@ -13,12 +13,13 @@ import (
 // their bind addresses.
 type boundSockets struct {
 	gossip.Network
+	dialer *socket.Dialer
 	source netip.Addr
 }
 
 // Dial implements gossip.Network.
 func (s boundSockets) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return socket.DialFrom(ctx, s.source, address)
+	return s.dialer.DialFrom(ctx, s.source, address)
 }
 
 // from returns the network for connections from a source address. A network from Config.Network chooses its own.
@@ -26,7 +27,7 @@ func (tr *transport) from(source netip.Addr) gossip.Network {
 	if tr.network != gossip.Sockets() {
 		return tr.network
 	}
-	return boundSockets{tr.network, source}
+	return boundSockets{tr.network, &tr.dialer, source}
 }
 
 // lan returns the network for RPC and Raft connections within this datacenter.

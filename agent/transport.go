@@ -12,6 +12,7 @@ import (
 	"lictor/agent/server"
 	"lictor/gossip"
 	"lictor/internal/enrollment"
+	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
@@ -21,6 +22,7 @@ import (
 type transport struct {
 	*env
 	network gossip.Network
+	dialer  socket.Dialer
 	certs   *tlsconfig.Store
 	mux     *rpc.Mux // nil on client agents
 }

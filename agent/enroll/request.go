@@ -22,7 +22,7 @@ import (
 const (
 	callTimeout      = 10 * time.Second // for one server, which holds the request while it has no leader
 	dialTimeout      = 3 * time.Second
-	lookupTimeout    = 5 * time.Second
+	lookupTimeout    = 7 * time.Second // allows for one name server that does not respond
 	maxResponseBytes = 1 << 20
 	maxServers       = 16 // addresses that are saved, and configured addresses that one attempt tries
 )

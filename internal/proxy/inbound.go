@@ -65,7 +65,7 @@ func (c *connection) relayInbound(ctx context.Context, s *Settings, source strin
 	defer c.proxy.inbound.remove(access)
 
 	connecting, cancel := context.WithTimeout(authorized, s.localConnectTimeout())
-	local, err := s.localAddress().dial(connecting)
+	local, err := s.localAddress().dial(connecting, &c.proxy.dialer)
 	cancel()
 	if err != nil {
 		return fmt.Errorf("connect to the local service: %w", err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/internal/apiclient"
+	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/proxy/forward"
 	"lictor/internal/proxy/observe"
@@ -35,6 +36,7 @@ type proxy struct {
 	inbound          accessList
 	observer         *observe.Observer
 	public, upstream listenerGroup
+	dialer           socket.Dialer
 
 	// Only the goroutine of Run uses these.
 	watches   *watchSet

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/proxy/balance"
 	"lictor/internal/proxy/forward"
@@ -62,7 +63,10 @@ func (r retained) retireUnused(next retained) {
 }
 
 // A retainer fills a new snapshot's state from that of the previous one.
-type retainer struct{ previous, next retained }
+type retainer struct {
+	previous, next retained
+	dialer         *socket.Dialer
+}
 
 func (r retainer) pool(key poolKey, dial forward.Dialer) *forward.Pool {
 	departed := cmp.Or(r.next.departed[key.address], r.previous.departed[key.address], new(atomic.Bool))
@@ -77,8 +81,8 @@ func (r retainer) pool(key poolKey, dial forward.Dialer) *forward.Pool {
 }
 
 func (r retainer) localPool(s *Settings) *forward.Pool {
-	addr := s.localAddress()
-	return r.pool(poolKey{address: addr, timeout: s.localConnectTimeout()}, func(ctx context.Context, _ bool) (net.Conn, error) { return addr.dial(ctx) })
+	addr, dialer := s.localAddress(), r.dialer
+	return r.pool(poolKey{address: addr, timeout: s.localConnectTimeout()}, func(ctx context.Context, _ bool) (net.Conn, error) { return addr.dial(ctx, dialer) })
 }
 
 // targetPools returns a pool for each endpoint of a target.
@@ -91,7 +95,7 @@ func (r retainer) targetPools(t *target, c *credentials, timeout time.Duration) 
 	http2 := http1.Clone()
 	http1.NextProtos, http2.NextProtos = []string{forward.ALPN, "http/1.1"}, []string{forward.ALPN, "h2"}
 	configs := map[bool]*tls.Config{false: http1, true: http2}
-	pools := make(map[string]*forward.Pool, len(t.endpoints))
+	pools, dialer := make(map[string]*forward.Pool, len(t.endpoints)), r.dialer
 	for _, e := range t.endpoints {
 		key.address = e.address
 		pools[e.name] = r.pool(key, func(ctx context.Context, isHTTP2 bool) (net.Conn, error) {
@@ -99,7 +103,7 @@ func (r retainer) targetPools(t *target, c *credentials, timeout time.Duration) 
 			var err error
 			// A handshake needs a large stack, which the goroutine of a client's connection would keep.
 			var handshake sync.WaitGroup
-			handshake.Go(func() { conn, err = e.dialTLS(ctx, configs[isHTTP2]) })
+			handshake.Go(func() { conn, err = e.dialTLS(ctx, dialer, configs[isHTTP2]) })
 			handshake.Wait()
 			if err != nil {
 				return nil, err

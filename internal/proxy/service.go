@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/sys/socket"
 )
 
 // Kind is the service kind of a proxy registration.
@@ -107,8 +108,8 @@ func tcpAddress(host string, port int) address {
 	return address{network: "tcp", name: net.JoinHostPort(host, strconv.Itoa(port))}
 }
 
-func (a address) dial(ctx context.Context) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, a.network, a.name)
+func (a address) dial(ctx context.Context, d *socket.Dialer) (net.Conn, error) {
+	return d.DialContext(ctx, a.network, a.name)
 }
 
 func (s *Settings) localConnectTimeout() time.Duration {

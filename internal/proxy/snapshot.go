@@ -60,7 +60,7 @@ func (p *proxy) buildSnapshot() *snapshot {
 	if err != nil || policyErr != nil || observeErr != nil {
 		return nil
 	}
-	retainer := retainer{configentry.OrZero(p.current.Load()).retained, s.retained}
+	retainer := retainer{configentry.OrZero(p.current.Load()).retained, s.retained, &p.dialer}
 	s.local = retainer.localPool(settings)
 	for _, u := range settings.Upstreams {
 		if addr, ok := u.bindAddress(); ok {

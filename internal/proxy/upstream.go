@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/proxy/observe"
 	"lictor/internal/proxy/relay"
 )
@@ -36,7 +37,7 @@ func (c *connection) relayUpstream(ctx context.Context, s *snapshot, received []
 			c.serveHTTP(c.Conn, &outboundHTTP{c, s.settings.DestinationServiceName, r.DestinationName})
 			return nil
 		}
-		remote, err := r.dial(ctx, s.credentials, c.number)
+		remote, err := r.dial(ctx, &c.proxy.dialer, s.credentials, c.number)
 		if err == nil {
 			closed := c.proxy.observer.RecordRelay(observe.Connection{Source: s.settings.DestinationServiceName, Upstream: r.DestinationName})
 			relay.Run(ctx, relay.Unread(c.Conn, received), remote)
@@ -50,7 +51,7 @@ func (c *connection) relayUpstream(ctx context.Context, s *snapshot, received []
 }
 
 // dial connects to the first target that has a reachable instance. It does not fail over past a target that is loading.
-func (r *route) dial(ctx context.Context, c *credentials, open int) (*relay.TLSConn, error) {
+func (r *route) dial(ctx context.Context, d *socket.Dialer, c *credentials, open int) (*relay.TLSConn, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
@@ -59,7 +60,7 @@ func (r *route) dial(ctx context.Context, c *credentials, open int) (*relay.TLSC
 	}
 	var errs []error
 	for _, t := range r.targets[r.defaultRule().pickSplit().node] {
-		conn, err := t.dial(ctx, c.clientConfig(t), r.Config.connectTimeout(t))
+		conn, err := t.dial(ctx, d, c.clientConfig(t), r.Config.connectTimeout(t))
 		if err == nil {
 			return conn, nil
 		}
@@ -72,7 +73,7 @@ func (r *route) dial(ctx context.Context, c *credentials, open int) (*relay.TLSC
 }
 
 // dial tries several endpoints. Retrying is safe because no application data has been sent.
-func (t *target) dial(ctx context.Context, config *tls.Config, timeout time.Duration) (conn *relay.TLSConn, err error) {
+func (t *target) dial(ctx context.Context, d *socket.Dialer, config *tls.Config, timeout time.Duration) (conn *relay.TLSConn, err error) {
 	if t.err != nil {
 		return nil, t.err
 	}
@@ -80,7 +81,7 @@ func (t *target) dial(ctx context.Context, config *tls.Config, timeout time.Dura
 	for range min(len(untried), attemptsPerTarget) {
 		i := pickWeighted(untried, func(e endpoint) float64 { return e.weight })
 		attempt, cancel := context.WithTimeout(ctx, timeout)
-		conn, err = untried[i].dialTLS(attempt, config)
+		conn, err = untried[i].dialTLS(attempt, d, config)
 		cancel()
 		if err == nil {
 			break
@@ -90,8 +91,8 @@ func (t *target) dial(ctx context.Context, config *tls.Config, timeout time.Dura
 	return conn, err
 }
 
-func (e endpoint) dialTLS(ctx context.Context, config *tls.Config) (*relay.TLSConn, error) {
-	raw, err := e.dial(ctx)
+func (e endpoint) dialTLS(ctx context.Context, d *socket.Dialer, config *tls.Config) (*relay.TLSConn, error) {
+	raw, err := e.dial(ctx, d)
 	if err != nil {
 		return nil, err
 	}

@@ -49,7 +49,11 @@ func newPusher(ctx context.Context, r *Registry) (*pusher, error) {
 		return p, nil
 	}
 	for _, s := range p.sinks {
-		if err := s.connect(ctx); err != nil {
+		err := s.dialer.Resolve(ctx, s.protocol.network, s.address) // there is no second attempt
+		if err == nil {
+			err = s.connect(ctx)
+		}
+		if err != nil {
 			p.close()
 			return nil, fmt.Errorf("connect to %s: %w (retry_failed_connection is off)", s.protocol.name, err)
 		}

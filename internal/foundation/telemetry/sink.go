@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"lictor/internal/foundation/sys/socket"
 )
 
 const (
@@ -57,6 +59,7 @@ type sink struct {
 	tags     string
 	log      *slog.Logger
 
+	dialer     socket.Dialer
 	conn       net.Conn
 	retryAt    time.Time
 	resolvedAt time.Time
@@ -67,8 +70,9 @@ type sink struct {
 
 func (s *sink) connect(ctx context.Context) error {
 	s.resolvedAt = time.Now()
-	d := net.Dialer{Timeout: dialTimeout}
-	conn, err := d.DialContext(ctx, s.protocol.network, s.address)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := s.dialer.DialContext(ctx, s.protocol.network, s.address)
 	if err != nil {
 		return err
 	}

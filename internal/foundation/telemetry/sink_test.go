@@ -5,6 +5,9 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/fakenet"
+	"lictor/internal/test/kit/tier"
 )
 
 func TestSinkFollowsAddressChange(t *testing.T) {
@@ -37,6 +40,37 @@ func TestSinkFollowsAddressChange(t *testing.T) {
 				break
 			} else if attempt == 100 {
 				t.Fatalf("old address refuses: %t: %v", oldRefuses, err)
+			}
+		}
+	}
+}
+
+// A dead first name server makes each lookup take longer than dialTimeout.
+func TestSinkConnectsDespiteSlowLookups(t *testing.T) {
+	tier.Slow(t)
+	fakenet.ResolveToLoopback(t, func() bool { time.Sleep(dialTimeout + 200*time.Millisecond); return true })
+	for _, retry := range []bool{true, false} {
+		collector, err := net.ListenPacket("udp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer collector.Close()
+		_, port, _ := net.SplitHostPort(collector.LocalAddr().String())
+		r := &Registry{cfg: Config{StatsdAddress: "metrics.example.test.:" + port, RetryFailedConnection: retry}, log: slog.New(slog.DiscardHandler)}
+		p, err := newPusher(t.Context(), r)
+		if err != nil {
+			t.Fatalf("retry_failed_connection = %t: %v", retry, err)
+		}
+		defer p.close()
+		for s, attempt := p.sinks[0], 0; ; attempt++ {
+			s.retryAt = time.Time{}
+			s.write("a", nil, point{value: 1, kind: "c"})
+			s.flush(t.Context())
+			collector.SetReadDeadline(time.Now().Add(time.Second))
+			if _, _, err := collector.ReadFrom(make([]byte, 64)); err == nil {
+				break
+			} else if attempt == 4 {
+				t.Fatalf("retry_failed_connection = %t: %v", retry, err)
 			}
 		}
 	}

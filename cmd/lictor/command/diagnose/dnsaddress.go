@@ -5,6 +5,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"lictor/internal/foundation/sys/socket"
 )
 
 // dnsAddress returns the address of an agent's DNS listener that this machine can reach, or "". apiHost is the host of the
@@ -29,7 +31,7 @@ func dnsAddress(listeners []string, apiHost string, local bool) string {
 
 // isLocalHost reports whether a name or address belongs to this machine.
 func isLocalHost(ctx context.Context, host string) bool {
-	ctx, cancel := context.WithTimeout(ctx, dnsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, socket.LookupTimeout)
 	defer cancel()
 	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // a name that only a proxy can resolve is remote
 	own, _ := net.InterfaceAddrs()

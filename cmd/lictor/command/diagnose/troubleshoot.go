@@ -18,6 +18,7 @@ import (
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
 	"lictor/internal/foundation/shorten"
+	"lictor/internal/foundation/sys/socket"
 )
 
 // diagnosis is one troubleshooting run. It queries the agent and prints findings as it goes.
@@ -199,11 +200,18 @@ func probePorts(ctx context.Context, c *cli.Console, host string, ports []string
 	open := make([]bool, len(ports))
 	slots := make(chan struct{}, maxProbes)
 	var all sync.WaitGroup
+	var dialer socket.Dialer
 	for i, port := range ports {
 		slots <- struct{}{}
 		all.Go(func() {
 			defer func() { <-slots }()
-			conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", net.JoinHostPort(host, port))
+			address := net.JoinHostPort(host, port)
+			if dialer.Resolve(ctx, "tcp", address) != nil {
+				return
+			}
+			ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+			defer cancel()
+			conn, err := dialer.DialContext(ctx, "tcp", address)
 			if open[i] = err == nil; err == nil {
 				conn.Close()
 			}

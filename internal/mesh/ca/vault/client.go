@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/vault/api"
+
+	"lictor/internal/foundation/sys/socket"
 )
 
 // Limits of one HTTP request.
@@ -58,7 +60,7 @@ func New(config Config, options Options) (*Client, error) {
 	}
 	options.Logger = cmp.Or(options.Logger, slog.New(slog.DiscardHandler))
 	if options.Dial == nil {
-		options.Dial = new(net.Dialer).DialContext
+		options.Dial = new(socket.Dialer).DialContext
 	}
 	if options.ReadFile == nil {
 		options.ReadFile = ReadFile
