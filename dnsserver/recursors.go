@@ -1,6 +1,7 @@
 package dnsserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -8,9 +9,13 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/miekg/dns"
 )
+
+// defaultRecursorTimeout applies if RecursorTimeout is zero, as it does in dns.Client.
+const defaultRecursorTimeout = 2 * time.Second
 
 // forward sends a query to the recursors and returns their encoded response, or SERVFAIL if none responds.
 func (s *Server) forward(ctx context.Context, settings *Settings, m *dns.Msg, q *query) []byte {
@@ -50,15 +55,21 @@ func (s *Server) recurse(ctx context.Context, settings *Settings, m *dns.Msg, tc
 	}
 	m = m.Copy()
 	m.Id = dns.Id() // do not let the client choose the ID
-	for _, server := range recursorOrder(settings) {
+	order := recursorOrder(settings)
+	if len(s.recursing) > maxRecursing/2 {
+		order = s.silent.moveLast(order)
+	}
+	for _, server := range order {
 		if s.isSelf(server) || ctx.Err() != nil {
 			continue
 		}
-		r, err := exchange(ctx, &client, m, server)
+		s.silent.queried(server)
+		r, err := s.queryRecursor(ctx, &client, m, server)
 		if err != nil {
 			s.warn(server, "recursor failed", "recursor", server, "error", err)
 			continue
 		}
+		s.silent.responded(server)
 		if r.Rcode == dns.RcodeSuccess || r.Rcode == dns.RcodeNameError {
 			return r
 		}
@@ -76,12 +87,14 @@ func (s *Server) recurseInFull(ctx context.Context, settings *Settings, m *dns.M
 	return r
 }
 
-// exchange queries one recursor. It blocks until the response, the client's timeout or the end of ctx.
-func exchange(ctx context.Context, client *dns.Client, m *dns.Msg, server string) (*dns.Msg, error) {
-	conn, err := client.DialContext(ctx, server)
-	if err != nil {
+// queryRecursor queries one recursor. It blocks until the response, the client's timeout or the end of ctx.
+func (s *Server) queryRecursor(ctx context.Context, client *dns.Client, m *dns.Msg, server string) (*dns.Msg, error) {
+	dialing, cancel := context.WithTimeout(ctx, cmp.Or(client.Timeout, defaultRecursorTimeout))
+	raw, err := s.dialer.DialContext(dialing, client.Net, server)
+	if cancel(); err != nil {
 		return nil, err
 	}
+	conn := &dns.Conn{Conn: raw, UDPSize: client.UDPSize}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	r, _, err := client.ExchangeWithConnContext(ctx, m, conn)

@@ -16,6 +16,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/top"
 )
@@ -68,6 +69,8 @@ type Server struct {
 	udpLookups chan struct{} // semaphore for UDP queries that may wait for a server
 	tcpLookups chan struct{} // the same for TCP
 	recursing  chan struct{} // semaphore for recursor queries
+	silent     silentRecursors
+	dialer     socket.Dialer // for recursors
 
 	withoutRecursors atomic.Pointer[Settings] // for tenants that may not recurse
 	tenantsInFlight  chan struct{}            // inFlight for tenants, which cannot crowd out the DNS ports
@@ -137,6 +140,7 @@ func normalizeDomain(name, fallback string) string {
 func (s *Server) Reload(settings Settings) {
 	restricted := settings
 	restricted.Recursors = nil
+	s.silent.retain(recursorOrder(&settings))
 	s.withoutRecursors.Store(&restricted)
 	s.settings.Store(&settings)
 }

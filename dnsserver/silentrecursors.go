@@ -1,0 +1,69 @@
+package dnsserver
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// silentAfter is how long a recursor must have left all queries unanswered to count as silent. It is shorter than the timeout,
+	// because the slots can run out before the first query has timed out.
+	silentAfter = 250 * time.Millisecond
+	// silentProbeInterval is how often a silent recursor keeps its position for one query, so that its recovery is noticed.
+	silentProbeInterval = time.Second
+)
+
+// silentRecursors tracks the recursors that were queried since their last response. The zero value is ready for use.
+type silentRecursors struct {
+	mu        sync.Mutex // guards byAddress
+	byAddress map[string]silence
+}
+
+type silence struct{ since, probed time.Time }
+
+func (s *silentRecursors) queried(address string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byAddress == nil {
+		s.byAddress = map[string]silence{}
+	}
+	if _, ok := s.byAddress[address]; !ok {
+		now := time.Now()
+		s.byAddress[address] = silence{since: now, probed: now}
+	}
+}
+
+func (s *silentRecursors) responded(address string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.byAddress, address)
+}
+
+// retain removes the recursors that are no longer configured.
+func (s *silentRecursors) retain(addresses []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.byAddress, func(address string, _ silence) bool { return !slices.Contains(addresses, address) })
+}
+
+// moveLast moves the silent recursors to the end of order, which it modifies.
+func (s *silentRecursors) moveLast(order []string) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var last []string
+	first, now := order[:0], time.Now()
+	for _, address := range order {
+		switch r, ok := s.byAddress[address]; {
+		case !ok || now.Sub(r.since) < silentAfter:
+			first = append(first, address)
+		case now.Sub(r.probed) >= silentProbeInterval:
+			s.byAddress[address] = silence{since: r.since, probed: now}
+			first = append(first, address)
+		default:
+			last = append(last, address)
+		}
+	}
+	return append(first, last...)
+}
