@@ -13,13 +13,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/sys/subprocess"
 )
 
@@ -84,11 +84,13 @@ type Runner struct {
 	queue   chan struct{}
 	running sync.WaitGroup
 	drainer subprocess.Drainer
+	files   abandon.Runner // writes and removes scripts
 }
 
 // New returns a Runner for a node.
 func New(store Store, node string, log *slog.Logger) *Runner {
-	return &Runner{store: store, node: node, log: log, slots: make(chan struct{}, maxJobs), queue: make(chan struct{}, maxJobs+maxQueue)}
+	return &Runner{store: store, node: node, log: log, slots: make(chan struct{}, maxJobs), queue: make(chan struct{}, maxJobs+maxQueue),
+		files: abandon.Runner{Timeout: abandon.FileTimeout, Max: maxJobs}}
 }
 
 // Start runs an event's job in the background until it exits, its session is invalidated or ctx is done.
@@ -158,7 +160,7 @@ func (r *Runner) run(ctx context.Context, c Event) error {
 
 // execute runs a job, streams its output and returns its exit code. A failure to start is reported as output, not as an error.
 func (r *Runner) execute(ctx context.Context, job Job, report *reporter) (int, error) {
-	args, cleanup, err := job.arguments()
+	args, cleanup, err := r.arguments(ctx, job)
 	defer cleanup()
 	if err != nil {
 		return exitFailure, report.putLine(ctx, err.Error())
@@ -210,27 +212,4 @@ func (r *Runner) watchSession(ctx context.Context, session string, lost func()) 
 			return
 		}
 	}
-}
-
-// arguments returns the command line, and a function that removes any temporary script file.
-func (j Job) arguments() (args []string, cleanup func(), err error) {
-	cleanup = func() {}
-	switch {
-	case len(j.Script) > 0:
-		file, err := os.CreateTemp("", "rexec-*"+subprocess.ScriptExtension)
-		if err != nil {
-			return nil, cleanup, err
-		}
-		cleanup = func() { os.Remove(file.Name()) }
-		_, err = file.Write(j.Script)
-		if err = errors.Join(err, file.Chmod(0o700), file.Close()); err == nil {
-			args, err = subprocess.Script(file.Name(), j.Script)
-		}
-		return args, cleanup, err
-	case len(j.Args) > 0:
-		return j.Args, cleanup, nil
-	case j.Command != "":
-		return subprocess.Shell(j.Command), cleanup, nil
-	}
-	return nil, cleanup, errors.New("job has no command or script")
 }
