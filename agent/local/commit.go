@@ -58,7 +58,11 @@ func (s *store) stage(path string, value record) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*"+atomicfile.Temporary)
+	var f *os.File
+	err = s.withDirs(func() (err error) {
+		f, err = os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*"+atomicfile.Temporary)
+		return err
+	})
 	if err != nil {
 		return "", err
 	}
@@ -91,7 +95,10 @@ func (s *store) publish(k kind, updates []fileUpdate, staged []string) error {
 		return nil
 	}
 	_, err := s.dirSyncs[k].Do(context.Background(), func(context.Context) (struct{}, error) {
-		return struct{}{}, s.syncDir(filepath.Join(s.dir, k.dir()))
+		if err := s.withDirs(func() error { return s.syncDir(filepath.Join(s.dir, k.dir())) }); err != nil {
+			return struct{}{}, err
+		}
+		return struct{}{}, s.syncNewDirs()
 	})
 	return err
 }

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"lictor/internal/foundation/atrest"
 	"lictor/internal/foundation/coalesce"
@@ -32,6 +34,9 @@ type store struct {
 	syncDir  func(dir string) error
 	dirSyncs [checkKind + 1]coalesce.Group[struct{}] // by kind
 
+	recreating sync.Mutex  // serializes recreateDirs
+	newDirs    atomic.Bool // recreateDirs has created a directory whose name may not be durable yet
+
 	md5Names bool // the hash is MD5 instead of SHA-256
 }
 
@@ -41,7 +46,7 @@ func (s *store) open() error {
 		return nil
 	}
 	existed := s.has(filepath.Join(s.dir, "services")) && s.has(filepath.Join(s.dir, "checks"))
-	for _, d := range []string{"services", "checks", filepath.Join("checks", "state")} {
+	for _, d := range storeDirs() {
 		if err := os.MkdirAll(filepath.Join(s.dir, d), 0o700); err != nil {
 			return err
 		}
@@ -179,8 +184,12 @@ func loadAll[T record](s *store, dir string) ([]*T, error) {
 // files returns the paths of all files, including quarantined but not temporary ones.
 func (s *store) files() ([]string, error) {
 	var all []string
-	for _, dir := range []string{"services", "checks", filepath.Join("checks", "state")} {
-		entries, err := os.ReadDir(filepath.Join(s.dir, dir))
+	for _, dir := range storeDirs() {
+		var entries []fs.DirEntry
+		err := s.withDirs(func() (err error) {
+			entries, err = os.ReadDir(filepath.Join(s.dir, dir))
+			return err
+		})
 		if err != nil {
 			return nil, err
 		}

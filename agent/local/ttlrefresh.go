@@ -41,7 +41,7 @@ func (p *persister) writeTTL(path string, file *stateFile) error {
 	if refreshable && save == last && refresh(path, content) {
 		return nil
 	}
-	err = replace(path, content)
+	err = p.disk.withDirs(func() error { return replace(path, content) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if refreshable && err == nil {

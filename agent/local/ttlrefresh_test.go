@@ -78,7 +78,9 @@ func TestHeartbeatReplacesAFileThatMayDiffer(t *testing.T) {
 			func() { rotate("b") },
 			func() { // a failed save
 				d.must(os.Rename(filepath.Dir(path), filepath.Dir(path)+"-moved"))
+				d.must(os.WriteFile(filepath.Dir(path), nil, 0o600))
 				d.must(d.UpdateCheck(t.Context(), "c", catalog.Passing, ""))
+				d.must(os.Remove(filepath.Dir(path)))
 				d.must(os.Rename(filepath.Dir(path)+"-moved", filepath.Dir(path)))
 			},
 		} {
