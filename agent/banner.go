@@ -14,7 +14,7 @@ func (a *Agent) printBanner() {
 		}
 		return
 	}
-	fmt.Fprint(a.Output, a.banner()+"\n==> Log data will now stream in as it occurs:\n\n")
+	a.logs.Print(a.banner() + "\n==> Log data will now stream in as it occurs:\n\n")
 }
 
 // banner uses Consul's labels and quoting, because scripts parse them.

@@ -108,6 +108,7 @@ func (p process) checkStartup() error {
 func (a *Agent) StopForRestart() (*Handoff, error) {
 	a.readiness.notifyReload("RELOADING=1") // after STOPPING=1, systemd would kill the new agent
 	a.Log.Info("restarting agent")
+	a.logs.Flush() // while the agent still serves, so that a blocked output does not lengthen the outage
 	hadLeader := a.server != nil && a.server.Raft.Status().KnownLeader
 	a.transferWork()
 	a.restart.closeHTTP()

@@ -33,11 +33,11 @@ func (p process) tryResources(next *config.Config) error {
 }
 
 func tryLog(c *config.Config) error {
-	outputs := logging.Config{Syslog: c.Log.Syslog, SyslogFacility: c.Log.Facility}
-	if !isPipe(c.Log.File) {
-		outputs.File = c.Log.File
+	err := closeOpened(logging.New(logging.Config{Syslog: c.Log.Syslog, SyslogFacility: c.Log.Facility}))
+	if err != nil || c.Log.File == "" {
+		return err
 	}
-	return closeOpened(logging.New(outputs))
+	return logging.TryFile(c.Log.File)
 }
 
 func (p process) tryDataDir(c *config.Config) error {

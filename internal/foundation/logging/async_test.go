@@ -47,7 +47,7 @@ func TestAsyncWriterDropsLinesWhileTheDestinationHangs(t *testing.T) {
 		line := []byte(strings.Repeat("x", 1023) + "\n")
 		w.Write(line)
 		synctest.Wait() // the first line is in a write
-		for range asyncQueueBytes/len(line) + 7 {
+		for range queueBytes/len(line) + 7 {
 			w.Write(line)
 		}
 		if err := w.Close(); err == nil {
@@ -55,8 +55,10 @@ func TestAsyncWriterDropsLinesWhileTheDestinationHangs(t *testing.T) {
 		}
 		w.Write(line)
 		close(disk.resume)
-		<-w.done
-		if dropped.Load() != 8 || len(disk.text) != asyncQueueBytes+len(line) || !disk.closed {
+		time.Sleep(time.Second)
+		disk.mu.Lock()
+		defer disk.mu.Unlock()
+		if dropped.Load() != 8 || len(disk.text) != queueBytes+len(line) || !disk.closed {
 			t.Errorf("dropped %d lines, wrote %d bytes, closed: %t", dropped.Load(), len(disk.text), disk.closed)
 		}
 	})
@@ -93,7 +95,7 @@ func TestAsyncOutputReportsDroppedLines(t *testing.T) {
 			t.Fatal(err)
 		}
 		for range 5 { // one is in a write, and one fits in the queue
-			l.Slog().Info(strings.Repeat("x", asyncQueueBytes*2/3))
+			l.Slog().Info(strings.Repeat("x", queueBytes*2/3))
 			synctest.Wait()
 		}
 		close(disk.resume)
@@ -102,7 +104,7 @@ func TestAsyncOutputReportsDroppedLines(t *testing.T) {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if !strings.Contains(disk.text, "not accepting writes: lines=3\n") || !strings.HasSuffix(disk.text, "last\n") || disk.closed {
+		if !strings.Contains(disk.text, "not accepting writes: lines=3 output=stdout\n") || !strings.HasSuffix(disk.text, "last\n") || disk.closed {
 			t.Errorf("output ends in %q, closed: %t", disk.text[len(disk.text)-200:], disk.closed)
 		}
 	})

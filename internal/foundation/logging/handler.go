@@ -39,7 +39,7 @@ func (h *handler) Enabled(ctx context.Context, level slog.Level) bool {
 	return h.logger.enabled(ctx, level)
 }
 
-// Handle writes one record.
+// Handle writes one record. It never fails, because the outputs report their own errors.
 func (h *handler) Handle(_ context.Context, r slog.Record) error {
 	line := record{time: r.Time, level: r.Level, message: r.Message, module: h.module, fields: h.attrs}
 	if r.NumAttrs() > 0 {
@@ -50,7 +50,8 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 			return true
 		})
 	}
-	return h.logger.write(&line)
+	h.logger.write(&line, nil)
+	return nil
 }
 
 // WithAttrs returns a handler that adds attributes to each record.

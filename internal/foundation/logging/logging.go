@@ -1,5 +1,9 @@
 // Package logging provides log/slog handlers for Consul's text and JSON formats. It writes to standard output, a
 // rotating file, syslog and live subscribers, each subscriber with its own level.
+//
+// Each output has its own queue. A log call waits until standard output and the file have its line, so that a crash loses nothing.
+// Once a write has taken a second, calls stop waiting for that output until it has caught up. A full queue drops lines, and the
+// log later gives their number. Calls never wait for syslog or for subscribers.
 package logging
 
 import (
@@ -17,6 +21,18 @@ import (
 // DefaultModule is the module of records that set none.
 const DefaultModule = "agent"
 
+// drainTimeout limits how long Flush and Close wait for blocked outputs. With the second that a last message may wait for
+// standard error, an exit takes five.
+const drainTimeout = 4 * time.Second
+
+// The indexes of a Logger's outputs.
+const (
+	streamOutput = iota
+	fileOutput
+	syslogOutput
+	outputCount
+)
+
 // Config configures a Logger.
 type Config struct {
 	// Level (log_level) is the minimum level; empty means info.
@@ -25,7 +41,7 @@ type Config struct {
 	JSON bool
 	// Output is usually standard output. It may be nil.
 	Output io.Writer
-	// AsyncOutput queues lines for Output, and drops them instead of blocking while it hangs.
+	// AsyncOutput makes log calls never wait for Output, so a crash can lose the last lines.
 	AsyncOutput bool
 
 	// File (log_file) is the log file, or its directory if it ends in a slash. Empty disables file logging.
@@ -52,13 +68,9 @@ type Logger struct {
 	level    atomic.Int64
 	minLevel atomic.Int64
 
-	async *AsyncWriter // the queue that out refers to, or nil
-
-	// mu guards the outputs and serializes writes.
-	mu     sync.Mutex
-	out    io.Writer
-	file   *rotatingFile
-	syslog priorityWriter
+	// mu guards outputs, and gives all of them their lines in the same order. It is never held during a write.
+	mu      sync.Mutex
+	outputs [outputCount]*output // nil if disabled or closed
 
 	// subscribersMu serializes changes to the subscribers and levels. The slice is copied on write.
 	subscribersMu sync.Mutex
@@ -75,7 +87,7 @@ func New(cfg Config) (*Logger, error) {
 			return nil, err
 		}
 	}
-	l := &Logger{json: cfg.JSON, module: DefaultModule, out: cfg.Output}
+	l := &Logger{json: cfg.JSON, module: DefaultModule}
 	l.subscribers.Store(&[]*Subscription{})
 	l.SetLevel(level)
 	if cfg.Syslog {
@@ -86,18 +98,17 @@ func New(cfg Config) (*Logger, error) {
 		if err != nil {
 			return nil, fmt.Errorf("enable_syslog: %w", err)
 		}
-		l.syslog = newQueue(sys)
+		l.outputs[syslogOutput] = l.newOutput("syslog", syslogDestination{sys}, false)
 	}
-	if cfg.File != "" && !isStream(cfg.File, cfg.Output) {
-		file, err := openRotatingFile(cfg)
+	if cfg.File != "" {
+		file, err := l.openLogFile(cfg)
 		if err != nil {
 			return nil, errors.Join(err, l.Close())
 		}
-		l.file = file
+		l.outputs[fileOutput] = file
 	}
-	if cfg.AsyncOutput && cfg.Output != nil {
-		l.async = newAsyncOutput(cfg.Output, l.Slog())
-		l.out = l.async
+	if cfg.Output != nil {
+		l.outputs[streamOutput] = l.newOutput("stdout", stream{out: cfg.Output}, !cfg.AsyncOutput)
 	}
 	return l, nil
 }
@@ -116,21 +127,47 @@ func (l *Logger) SetLevel(level slog.Level) {
 // Level returns the configured level.
 func (l *Logger) Level() slog.Level { return slog.Level(l.level.Load()) }
 
-// Close closes the file and syslog. Later records go only to subscribers and, without AsyncOutput, to Output. Close is idempotent.
-func (l *Logger) Close() error {
-	var errs []error
-	if l.async != nil {
-		errs = append(errs, l.async.Close()) // without mu, because its goroutine logs
+// Print writes text to Output only, at any level and without formatting. It waits as a log call does.
+func (l *Logger) Print(text string) {
+	if o := l.currentOutputs()[streamOutput]; o != nil {
+		o.queue.await(o.queue.add(slog.LevelInfo, []byte(text), false))
 	}
+}
+
+func (l *Logger) currentOutputs() [outputCount]*output {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.file != nil {
-		errs = append(errs, l.file.close())
-		l.file = nil
+	return l.outputs
+}
+
+// Flush waits up to four seconds for queued lines. Close does not wait again for an output that has not caught up since.
+func (l *Logger) Flush() { _ = drain(l.currentOutputs(), time.Now().Add(drainTimeout)) } // only closing can fail
+
+// Close waits up to four seconds for queued lines, and closes the file and syslog. It abandons a blocked output, which is no
+// error. Later records go only to subscribers and to Output. Close is idempotent.
+func (l *Logger) Close() error {
+	deadline := time.Now().Add(drainTimeout)
+	_ = drain(l.currentOutputs(), deadline) // first, so that the outputs get the reports of dropped lines
+	l.mu.Lock()
+	outputs := l.outputs
+	l.outputs[fileOutput], l.outputs[syslogOutput] = nil, nil
+	l.mu.Unlock()
+	for i, o := range outputs {
+		if o != nil && i != streamOutput {
+			o.queue.close()
+		}
 	}
-	if l.syslog != nil {
-		errs = append(errs, l.syslog.Close())
-		l.syslog = nil
+	return drain(outputs, deadline)
+}
+
+// drain waits for the outputs' queues, and returns the errors of those that have closed.
+func drain(outputs [outputCount]*output, deadline time.Time) error {
+	var errs []error
+	for _, o := range outputs {
+		if o != nil {
+			_, err := o.queue.drain(deadline)
+			errs = append(errs, err)
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -144,43 +181,36 @@ func (l *Logger) updateMinLevel() {
 	l.minLevel.Store(lowest)
 }
 
-// write sends a record to the outputs and subscribers whose level admits it.
-func (l *Logger) write(r *record) error {
+// write sends a record to the outputs and subscribers whose level admits it. It waits for the outputs, unless the record is the
+// report of one of them.
+func (l *Logger) write(r *record, reporter *output) {
 	var cache [2]formatted
-	err := l.writeOutputs(r, &cache)
+	if int64(r.level) >= l.level.Load() {
+		l.writeOutputs(r.level, cache[formatIndex(l.json)].encode(r, l.json), reporter)
+	}
 	for _, s := range *l.subscribers.Load() {
 		if r.level >= s.level {
 			s.offer(cache[formatIndex(s.json)].encode(r, s.json).bytes)
 		}
 	}
-	if failure, ok := errors.AsType[newRotationError](err); ok {
-		l.Slog().Error("failed to rotate the log file, so logs may fill the disk; check that its directory is writable", "error", failure)
-	}
-	return err
 }
 
-func (l *Logger) writeOutputs(r *record, cache *[2]formatted) error {
-	if int64(r.level) < l.level.Load() {
-		return nil
-	}
-	f := cache[formatIndex(l.json)].encode(r, l.json)
+func (l *Logger) writeOutputs(level slog.Level, f *formatted, reporter *output) {
+	texts := [outputCount][]byte{streamOutput: f.bytes, fileOutput: f.bytes, syslogOutput: f.bytes[f.timeLen:]}
+	var numbers [outputCount]uint64
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	var errs []error
-	if l.out != nil {
-		_, err := l.out.Write(f.bytes)
-		errs = append(errs, err)
+	outputs := l.outputs
+	for i, o := range outputs {
+		if o != nil {
+			numbers[i] = o.queue.add(level, texts[i], o == reporter)
+		}
 	}
-	if l.file != nil {
-		errs = append(errs, l.file.write(f.bytes))
+	l.mu.Unlock()
+	for i, o := range outputs {
+		if o != nil && reporter == nil {
+			o.queue.await(numbers[i])
+		}
 	}
-	if l.syslog != nil {
-		errs = append(errs, l.syslog.write(r.level, f.bytes[f.timeLen:]))
-	}
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("log: %w", err)
-	}
-	return nil
 }
 
 // formatted caches a record's text or JSON encoding. The first timeLen bytes are the timestamp, which syslog does not need.

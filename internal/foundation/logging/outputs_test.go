@@ -2,7 +2,6 @@ package logging_test
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -259,11 +258,10 @@ func (brokenOutput) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 func TestFailedOutputDoesNotAffectOthers(t *testing.T) {
 	dir := t.TempDir()
 	l := open(t, logging.Config{Output: brokenOutput{}, File: dir + "/"})
-	err := l.Slog().Handler().Handle(t.Context(), slog.NewRecord(time.Now(), slog.LevelInfo, "x", 0))
-	if !errors.Is(err, io.ErrClosedPipe) {
-		t.Errorf("got %v", err)
-	}
-	if got := read(t, filepath.Join(dir, "consul.log")); !strings.HasSuffix(got, "agent: x\n") {
+	l.Slog().Info("first")
+	l.Slog().Info("x")
+	got := read(t, filepath.Join(dir, "consul.log"))
+	if !strings.HasSuffix(got, "agent: x\n") || strings.Count(got, `closed pipe" output=stdout`) != 1 {
 		t.Errorf("got %q", got)
 	}
 }

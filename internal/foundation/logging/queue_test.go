@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // A fakeSyslog records lines. Its writes block between hold and release.
@@ -36,16 +38,19 @@ func TestHungSyslogDoesNotBlockLogging(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.syslog = newQueue(r)
+		l.outputs[syslogOutput] = l.newOutput("syslog", syslogDestination{r}, false)
 		r.hold()
-		const sent = 3 * queueSize
+		const sent = 3 * queueBytes / 1024
+		start := time.Now()
 		for i := range sent {
-			l.Slog().Info(fmt.Sprintf("line %d", i))
+			l.Slog().Info(strings.Repeat("x", 1024-len("[INFO]  agent: \n")))
 			if i == 0 {
 				synctest.Wait() // the writer blocks on this line, so it frees no queue slot later
 			}
 		}
-		synctest.Wait()
+		if waited := time.Since(start); waited > 0 {
+			t.Errorf("logging waited %s", waited)
+		}
 		r.release()
 		synctest.Wait()
 		l.Slog().Info("after")
@@ -53,27 +58,166 @@ func TestHungSyslogDoesNotBlockLogging(t *testing.T) {
 			t.Error(err)
 		}
 		delivered := len(r.lines) - 3 // the notice, "after" and "closed"
-		want := fmt.Sprintf("[WARN]  agent: dropped log lines because syslog is not accepting writes: lines=%d\n", sent-delivered)
+		want := fmt.Sprintf("[WARN]  agent: dropped log lines because the output was not accepting writes: lines=%d output=syslog\n", sent-delivered)
 		if end := r.lines[delivered:]; end[0] != want || !strings.Contains(end[1], "after") || end[2] != "closed" {
 			t.Errorf("got %q after %d lines, want %q", end, delivered, want)
 		}
-		if delivered < queueSize {
-			t.Errorf("delivered %d lines, want at least %d", delivered, queueSize)
+		if delivered != queueBytes/1024+1 {
+			t.Errorf("delivered %d lines, want a full queue and one more", delivered)
 		}
 	})
 }
 
-func TestCloseWithHungSyslog(t *testing.T) {
+// A pipe is an output that can hang.
+type pipe struct{ *fakeSyslog }
+
+func (p pipe) Write(text []byte) (int, error) { return len(text), p.write(0, text) }
+
+func (p pipe) text() string {
+	synctest.Wait()
+	return strings.Join(p.lines, "")
+}
+
+// withPipes runs a test with a Logger that has a pipe as standard output, and another in place of its file.
+func withPipes(t *testing.T, test func(t *testing.T, l *Logger, stdout, file pipe)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newFakeSyslog()
-		q := newQueue(r)
-		r.hold()
-		if err := q.write(slog.LevelInfo, []byte("x")); err != nil {
+		stdout, file := pipe{newFakeSyslog()}, pipe{newFakeSyslog()}
+		l, err := New(Config{Output: stdout})
+		if err != nil {
 			t.Fatal(err)
 		}
-		if err := q.Close(); err == nil {
-			t.Error("Close did not report the unwritten line")
+		l.outputs[fileOutput] = l.newOutput("file", stream{out: file}, true)
+		test(t, l, stdout, file)
+	})
+}
+
+func wantDuration(t *testing.T, want time.Duration, do func()) {
+	t.Helper()
+	start := time.Now()
+	do()
+	if got := time.Since(start); got != want {
+		t.Errorf("took %s, want %s", got, want)
+	}
+}
+
+func TestCallsWaitUntilAWriteHasTakenASecond(t *testing.T) {
+	withPipes(t, func(t *testing.T, l *Logger, stdout, file pipe) {
+		for range 2 { // the second time, the output has caught up
+			stdout.hold()
+			time.AfterFunc(900*time.Millisecond, stdout.release)
+			wantDuration(t, 900*time.Millisecond, func() { l.Slog().Info("slow") })
+
+			stdout.hold()
+			wantDuration(t, time.Second, func() { l.Slog().Info("first") })
+			wantDuration(t, 0, func() {
+				l.Print("banner\n")
+				l.Slog().Info("second")
+			})
+			if got := file.text(); !strings.Contains(got, "second\n") || strings.Count(got, "output=stdout") != 1 || strings.Contains(got, "banner") {
+				t.Errorf("the other output has %q", got)
+			}
+			stdout.release()
+			if got := stdout.text(); strings.Replace(got, "banner\n", "", 2) != file.text() || !strings.Contains(got, "banner\n") {
+				t.Errorf("got %q", got)
+			}
 		}
-		r.release()
+	})
+}
+
+func TestHungOutputsDelayAllCallersByOneSecondInTotal(t *testing.T) {
+	withPipes(t, func(t *testing.T, l *Logger, stdout, file pipe) {
+		stdout.hold()
+		file.hold()
+		wantDuration(t, time.Second, func() {
+			var callers sync.WaitGroup
+			for range 10 {
+				callers.Go(func() { l.Slog().Info("line") })
+			}
+			callers.Wait()
+		})
+		stdout.release()
+		file.release()
+		if strings.Count(stdout.text(), "agent: line\n") != 10 || stdout.text() != file.text() {
+			t.Errorf("got %q and %q", stdout.text(), file.text())
+		}
+	})
+}
+
+func TestOnlyAFullQueueDropsLinesAndAllAreCounted(t *testing.T) {
+	withPipes(t, func(t *testing.T, l *Logger, stdout, file pipe) {
+		l.SetLevel(slog.LevelError)
+		huge := strings.Repeat("x", 2*queueBytes)
+		if l.Slog().Error(huge); !strings.Contains(stdout.text(), huge) {
+			t.Error("a working output lost a line that is larger than its queue")
+		}
+		stdout.hold()
+		const sent = 30_000
+		for range sent {
+			l.Slog().Error("line")
+		}
+		stdout.release()
+		written := strings.Count(stdout.text(), "agent: line\n")
+		notice := fmt.Sprintf("not accepting writes: lines=%d output=stdout\n", sent-written)
+		if size := len(stdout.lines[1]); written != queueBytes/size+1 || !strings.HasSuffix(stdout.text(), notice) {
+			t.Errorf("wrote %d lines of %d bytes, and then %q", written, size, stdout.lines[len(stdout.lines)-1])
+		}
+		if got := file.text(); strings.Count(got, "agent: line\n") != sent || !strings.HasSuffix(got, notice) {
+			t.Error("the other output lacks lines")
+		}
+		if q := l.outputs[streamOutput].queue; cap(q.pending.text)+cap(q.writing.text) > idleBytes {
+			t.Error("the empty queue retains its buffers")
+		}
+	})
+}
+
+func TestCloseWaitsForAnOutputThatRecovers(t *testing.T) {
+	withPipes(t, func(t *testing.T, l *Logger, _, file pipe) {
+		file.hold()
+		l.Slog().Info("first")
+		l.Slog().Info("last")
+		time.AfterFunc(3*time.Second, file.release)
+		wantDuration(t, 3*time.Second, func() { _ = l.Close() })
+		if got := file.text(); !strings.Contains(got, "last\n") {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestHungOutputsAreDrainedOnce(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		withPipes(t, func(t *testing.T, l *Logger, stdout, file pipe) {
+			syslog := newFakeSyslog()
+			l.outputs[syslogOutput] = l.newOutput("syslog", syslogDestination{syslog}, false)
+			for _, o := range []*fakeSyslog{stdout.fakeSyslog, file.fakeSyslog, syslog} {
+				o.hold()
+				defer o.release()
+			}
+			l.Slog().Info("line")
+			wantDuration(t, drainTimeout, func() {
+				if restart {
+					l.Flush()
+				}
+				if err := l.Close(); err != nil {
+					t.Error(err)
+				}
+				l.Slog().Info("after Close")
+			})
+		})
+	}
+}
+
+func TestGuard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stderr := pipe{newFakeSyslog()}
+		w := Guard(stderr)
+		stderr.hold()
+		wantDuration(t, time.Second, func() {
+			fmt.Fprint(w, "one ")
+			fmt.Fprint(w, "two")
+		})
+		stderr.release()
+		if got := stderr.text(); got != "one two" {
+			t.Errorf("got %q", got)
+		}
 	})
 }

@@ -156,18 +156,30 @@ func (r *rotatingFile) open() error {
 }
 
 func (r *rotatingFile) write(line []byte) error {
-	var rotateErr error
-	if r.needsRotation(len(line)) {
-		rotateErr = r.rotate()
-		failed := rotateErr != nil && !errors.Is(rotateErr, fs.ErrNotExist) // another program may have moved the file
-		if failed && !r.failing {
-			rotateErr = newRotationError{rotateErr}
-		}
-		r.failing = failed
+	rotateErr := r.rotateIfDue(len(line))
+	_, err := r.append(line)
+	return errors.Join(rotateErr, err)
+}
+
+// rotateIfDue rotates the file if that is needed before n more bytes are written.
+func (r *rotatingFile) rotateIfDue(n int) error {
+	if !r.needsRotation(n) {
+		return nil
 	}
+	err := r.rotate()
+	failed := err != nil && !errors.Is(err, fs.ErrNotExist) // another program may have moved the file
+	if failed && !r.failing {
+		err = newRotationError{err}
+	}
+	r.failing = failed
+	return err
+}
+
+// append writes a line, and first opens the file if it is closed.
+func (r *rotatingFile) append(line []byte) (int, error) {
 	if r.file == nil {
 		if err := r.open(); err != nil {
-			return errors.Join(rotateErr, err)
+			return 0, err
 		}
 	}
 	n, err := r.file.Write(line)
@@ -175,7 +187,7 @@ func (r *rotatingFile) write(line []byte) error {
 	if r.partial = 0; err != nil {
 		r.partial = int64(n)
 	}
-	return errors.Join(rotateErr, err)
+	return n, err
 }
 
 // needsRotation reports whether the file must be rotated before n more bytes are written. An empty file is never rotated.

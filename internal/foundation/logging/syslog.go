@@ -17,6 +17,16 @@ type priorityWriter interface {
 	Close() error
 }
 
+// syslogDestination is a connection to syslog as a queue's destination.
+type syslogDestination struct{ priorityWriter }
+
+func (s syslogDestination) write(level slog.Level, line []byte) (int, error) {
+	if err := s.priorityWriter.write(level, line); err != nil {
+		return 0, err
+	}
+	return len(line), nil
+}
+
 // facilities maps facility names to codes.
 func facilities() map[string]int {
 	return map[string]int{

@@ -32,7 +32,7 @@ func TestSyslogPriorities(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.syslog = syslogWriter{w}
+	l.outputs[syslogOutput] = l.newOutput("syslog", syslogDestination{syslogWriter{w}}, false)
 	buf := make([]byte, 2048)
 	for level, want := range map[slog.Level]string{ // 16<<3 and the severity
 		LevelTrace:      `^<135>.* consul\[\d+\]: \[TRACE\] agent: x: k=v\n$`,

@@ -1,0 +1,110 @@
+package logging
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"lictor/internal/foundation/abandon"
+)
+
+// deletionCheckInterval is how often a write first checks that the log file still exists.
+const deletionCheckInterval = time.Second
+
+// A logFile is the destination for log_file. Unlike a File, it creates a removed directory again.
+type logFile struct {
+	cfg    Config
+	report func(level slog.Level, message string, attrs ...slog.Attr)
+	opened chan struct{} // closed after the first call of open
+
+	file    *rotatingFile // nil if opening failed, or Config.Output already writes to it
+	err     error         // result of open
+	checked time.Time     // when the file was last checked for deletion
+}
+
+// openLogFile fails if the file cannot be opened. If that takes longer than a write may, it succeeds, and the writes wait instead.
+func (l *Logger) openLogFile(cfg Config) (*output, error) {
+	f := &logFile{cfg: cfg, opened: make(chan struct{})}
+	o := l.newOutput(cfg.File, f, true)
+	f.report = o.report
+	go func() { // ends when the file system responds
+		defer close(f.opened)
+		f.open()
+	}()
+	select {
+	case <-f.opened:
+		return o, f.err
+	case <-time.After(stallTimeout):
+		return o, nil
+	}
+}
+
+// TryFile returns the error that New would return for Config.File. Like New, it accepts a file system that hangs. It does not open
+// a named pipe, because closing that can end its reader.
+func TryFile(setting string) error {
+	runner := abandon.Runner{Timeout: drainTimeout}
+	err := runner.Run(context.Background(), setting, func() error {
+		if info, err := os.Stat(setting); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
+			return nil
+		}
+		file, err := openRotatingFile(Config{File: setting})
+		if err == nil {
+			_ = file.close() // nothing was written
+		}
+		return err
+	})
+	if abandon.Hung(err) {
+		return nil
+	}
+	return err
+}
+
+func (f *logFile) open() {
+	if !isStream(f.cfg.File, f.cfg.Output) {
+		f.file, f.err = openRotatingFile(f.cfg)
+	}
+}
+
+func (f *logFile) write(_ slog.Level, line []byte) (int, error) {
+	if <-f.opened; f.err != nil {
+		if f.open(); f.err != nil {
+			return 0, f.err
+		}
+	}
+	r := f.file
+	if r == nil {
+		return len(line), nil
+	}
+	if time.Since(f.checked) >= deletionCheckInterval {
+		if f.checked = time.Now(); r.isDeleted() {
+			_ = r.close() // its content is gone anyway
+		}
+	}
+	if failure, ok := errors.AsType[newRotationError](r.rotateIfDue(len(line))); ok {
+		f.report(slog.LevelError, "failed to rotate the log file, so logs may fill the disk; check that its directory is writable", slog.Any("error", failure))
+	}
+	n, err := r.append(line)
+	if r.file == nil && errors.Is(err, fs.ErrNotExist) {
+		if err := os.MkdirAll(filepath.Dir(r.path), directoryMode); err != nil {
+			return 0, err
+		}
+		if n, err = r.append(line); err == nil {
+			f.report(slog.LevelWarn, "the log file's directory was removed; created it again")
+		}
+	}
+	if err != nil && !r.special {
+		_ = r.close() // the next write opens it again, as a stale NFS handle requires
+	}
+	return n, err
+}
+
+func (f *logFile) Close() error {
+	if <-f.opened; f.file == nil {
+		return nil
+	}
+	return f.file.close()
+}
