@@ -62,6 +62,7 @@ func agentCommand(fs *flag.FlagSet, c *cli.Console, loadFlags func([]config.Flag
 
 // runAgent runs an agent until it is signaled, leaves, restarts or fails.
 func runAgent(c *cli.Console, flags []config.FlagValue, load func() (*config.Loaded, error)) error {
+	c.SurviveBrokenOutput()
 	revision, date := revision()
 	container.LimitMemory(os.Getenv)
 	binary := reexec.Installed()
@@ -144,7 +145,7 @@ func serve(c *cli.Console, a *agent.Agent, binary *reexec.Binary) error {
 	for {
 		select {
 		case <-dumps:
-			_ = a.DumpMetrics(c.Err) // Standard error may be closed.
+			_ = a.DumpMetrics(c.Err) // Writes to c.Err do not fail.
 		case s := <-c.Signals:
 			if s == syscall.SIGHUP {
 				a.ReloadNow()

@@ -81,6 +81,7 @@ func (o *builtinProxy) validate() error {
 
 func (o *builtinProxy) run(ctx context.Context, cn *cli.Connection) error {
 	o.config.Observe.Stdout, o.config.Observe.Stderr = cn.Console.Out, cn.Console.Err
+	cn.Console.SurviveBrokenOutput() // after the access log has taken the streams, because it has its own queue
 	o.logging.Output = cn.Console.Out
 	o.logging.AsyncOutput = true // a full pipe must not block requests or intention changes
 	logger, err := logging.New(o.logging)
