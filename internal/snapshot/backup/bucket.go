@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -76,7 +75,7 @@ func OpenBucket(c BucketConfig) (*Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport.ResponseHeaderTimeout = time.Minute
+	transport.ResponseHeaderTimeout = 0 // see stallTransport
 	if c.CAFile != "" {
 		if transport.TLSClientConfig, err = loadTLSConfig(c.CAFile); err != nil {
 			return nil, fmt.Errorf("s3_ca_file: %w", err)
@@ -92,7 +91,7 @@ func OpenBucket(c BucketConfig) (*Bucket, error) {
 	} else if c.HostStyle {
 		lookup = minio.BucketLookupDNS
 	}
-	corrected := &correctingTransport{next: transport, keys: keys, bucket: c.Bucket, endpoint: host}
+	corrected := &correctingTransport{next: stallTransport{transport}, keys: keys, bucket: c.Bucket, endpoint: host}
 	client, err := minio.New(host, &minio.Options{Creds: keys, Secure: secure, Region: c.Region, Transport: corrected, BucketLookup: lookup, MaxRetries: 3})
 	if err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ func (t *correctingTransport) RoundTrip(r *http.Request) (*http.Response, error)
 	if region == "" || host == r.URL.Host && !strip {
 		return t.next.RoundTrip(r)
 	}
-	keys, err := t.keys.GetWithContext(nil) // cached by the first signature
+	keys, err := t.keys.GetWithContext(&credentials.CredContext{Client: &http.Client{Transport: t.next}}) // cached by the first signature
 	if err != nil {
 		if r.Body != nil {
 			r.Body.Close()
