@@ -86,7 +86,8 @@ func Due(last *Last, interval time.Duration, now time.Time) time.Time {
 	return last.When().Add(interval)
 }
 
-// A Store is a backup destination. Snapshot names contain no slash.
+// A Store is a backup destination. Snapshot names contain no slash. Once its context has ended, a method starts no rename and no
+// deletion, except that Put removes its own incomplete data: see WithGracePeriod. A call on a hung mount does not return.
 type Store interface {
 	// Put atomically stores the data that write produces and returns its size.
 	Put(ctx context.Context, name string, write func(io.Writer) error) (int64, error)
@@ -149,6 +150,8 @@ func isSnapshotName(prefix, name string) bool {
 // With a static name, the snapshot is renamed only after verification, so a bad one never replaces a good one. If the rename fails,
 // it stays under its temporary name.
 func (j *Job) Run(ctx context.Context) (*Last, error) {
+	cleanup, stop := WithGracePeriod(ctx)
+	defer stop()
 	start := time.Now()
 	prefix, retain := clusterPrefix(j.Cluster), max(j.Retain, 1)
 	if j.Static != "" {
@@ -166,7 +169,7 @@ func (j *Job) Run(ctx context.Context) (*Last, error) {
 		err = fmt.Errorf("size mismatch: wrote %d bytes, read back %d", size, last.Size)
 	}
 	if err != nil {
-		j.discard(ctx, last.Name)
+		j.discard(cleanup, last.Name)
 		return nil, fmt.Errorf("read %s back: %w", last.Name, err)
 	}
 	pruneErr := j.prune(ctx, prefix, last.Name, retain)
@@ -191,9 +194,9 @@ func (j *Job) CheckExists(ctx context.Context, l *Last) error {
 	return err
 }
 
-// discard removes a snapshot that failed verification, even if ctx has ended.
+// discard removes a snapshot that failed verification.
 func (j *Job) discard(ctx context.Context, name string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
 	_ = j.Store.Remove(ctx, name) // the caller reports the original error
 }

@@ -17,13 +17,18 @@ type Directory string
 
 // Put implements Store. It writes a temporary file, syncs it and renames it.
 func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) error) (size int64, err error) {
-	d.removeTempFiles(name)
+	cleanup, stop := WithGracePeriod(ctx)
+	defer stop()
+	d.removeTempFiles(ctx, name)
+	if err := ctx.Err(); err != nil {
+		return 0, err
+	}
 	file, err := os.CreateTemp(string(d), name+".tmp-")
 	if err != nil {
 		return 0, err
 	}
-	defer os.Remove(file.Name())
-	err = write(file)
+	defer d.Remove(cleanup, filepath.Base(file.Name()))
+	err = write(cancelableFile{ctx, file})
 	if err == nil {
 		err = ctx.Err()
 	}
@@ -40,7 +45,7 @@ func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) e
 }
 
 // removeTempFiles removes the files that an interrupted Put left behind for the same cluster.
-func (d Directory) removeTempFiles(name string) {
+func (d Directory) removeTempFiles(ctx context.Context, name string) {
 	stem := name
 	if i := strings.LastIndexByte(name, '-'); i > 0 {
 		stem = name[:i+1]
@@ -48,7 +53,7 @@ func (d Directory) removeTempFiles(name string) {
 	entries, _ := os.ReadDir(string(d)) // Put reports an unusable directory
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), stem) && strings.Contains(e.Name(), nameSuffix+".tmp-") {
-			_ = os.Remove(d.path(e.Name()))
+			_ = d.Remove(ctx, e.Name())
 		}
 	}
 }
@@ -56,8 +61,12 @@ func (d Directory) removeTempFiles(name string) {
 func (d Directory) path(name string) string { return filepath.Join(string(d), name) }
 
 // Open implements Store.
-func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.Open(d.path(name))
+func (d Directory) Open(ctx context.Context, name string) (io.ReadCloser, error) {
+	file, err := os.Open(d.path(name))
+	if err != nil {
+		return nil, err
+	}
+	return cancelableFile{ctx, file}, nil
 }
 
 // List implements Store.
@@ -76,7 +85,10 @@ func (d Directory) List(_ context.Context, prefix string) ([]string, error) {
 }
 
 // Rename implements Store.
-func (d Directory) Rename(_ context.Context, from, to string) error {
+func (d Directory) Rename(ctx context.Context, from, to string) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	if err := atomicfile.Rename(d.path(from), d.path(to)); err != nil {
 		return err
 	}
@@ -84,4 +96,9 @@ func (d Directory) Rename(_ context.Context, from, to string) error {
 }
 
 // Remove implements Store.
-func (d Directory) Remove(_ context.Context, name string) error { return os.Remove(d.path(name)) }
+func (d Directory) Remove(ctx context.Context, name string) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return os.Remove(d.path(name))
+}

@@ -34,6 +34,8 @@ type upload struct {
 
 // send uploads all of r and returns its size. On failure it aborts the multipart upload, so that no parts remain.
 func (u upload) send(ctx context.Context, r io.Reader) (int64, error) {
+	cleanup, stop := WithGracePeriod(ctx)
+	defer stop()
 	buf := make([]byte, partSize)
 	n, last, err := fill(r, buf)
 	if err != nil {
@@ -51,7 +53,7 @@ func (u upload) send(ctx context.Context, r io.Reader) (int64, error) {
 	}
 	size, err := u.sendParts(ctx, id, buf, r)
 	if err != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+		ctx, cancel := context.WithTimeout(cleanup, cleanupTimeout)
 		defer cancel()
 		_ = u.core.AbortMultipartUpload(ctx, u.bucket, u.key, id) // the original error is returned
 	}
