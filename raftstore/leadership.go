@@ -21,6 +21,9 @@ type leadership struct {
 
 	diskStalled chan struct{} // see suspend
 
+	handoverTerm uint64    // of the last attempt of handOver; used only by the goroutine of watch
+	handoverTime time.Time // likewise
+
 	mu      sync.Mutex    // guards changed
 	changed chan struct{} // closed at the next change of caughtUp; nil without waiters
 }
@@ -93,7 +96,7 @@ func (l *leadership) watch(leaderCh <-chan bool) {
 	for {
 		select {
 		case isLeader := <-leaderCh:
-			for isLeader {
+			for isLeader && l.node.ctx.Err() == nil {
 				isLeader = l.runTerm(leaderCh)
 			}
 		case <-l.node.ctx.Done():
@@ -111,14 +114,15 @@ func (l *leadership) suspend() {
 	retry.Wake(l.diskStalled)
 }
 
-// runTerm catches up and then runs Config.Lead, until the leadership is lost or suspended. After a suspension the caller must call it
-// again, which blocks until the disk returns: this server may still be the leader then.
-func (l *leadership) runTerm(leaderCh <-chan bool) (suspended bool) {
+// runTerm catches up and then runs Config.Lead, until the leadership is lost or suspended. It reports whether the caller must call
+// it again, because this server has been re-elected or may still be the leader. After a suspension, that call blocks until the disk returns.
+func (l *leadership) runTerm(leaderCh <-chan bool) (again bool) {
 	n := l.node
 	ctx, cancel := context.WithCancel(n.ctx)
-	var tasks sync.WaitGroup
+	ended := make(chan struct{})
 	term := n.raft.CurrentTerm()
-	tasks.Go(func() {
+	go func() { // awaitTermEnd waits for it
+		defer close(ended)
 		n.timers.barriers.Inc()
 		start := time.Now()
 		for l.writeBegin() != nil {
@@ -134,7 +138,8 @@ func (l *leadership) runTerm(leaderCh <-chan bool) (suspended bool) {
 		} else {
 			l.ready.Store(true)
 		}
-	})
+	}()
+	suspended := false
 	for lost := false; !lost && !suspended; {
 		select {
 		case <-l.diskStalled:
@@ -145,16 +150,22 @@ func (l *leadership) runTerm(leaderCh <-chan bool) (suspended bool) {
 			lost = true
 		}
 	}
+	l.relinquish(term)
+	cancel()
+	again = l.awaitTermEnd(ended, leaderCh, suspended)
+	l.setCaughtUp(0) // the goroutine may have set it meanwhile
+	l.ready.Store(false)
+	return again
+}
+
+// relinquish stops serving reads as the leader of term.
+func (l *leadership) relinquish(term uint64) {
+	n := l.node
 	l.setCaughtUp(0)
 	n.lease.leadershipLost()
 	if n.disk.recentFailure() != nil {
 		n.transfer.resign(term)
 	}
-	cancel()
-	tasks.Wait()
-	l.setCaughtUp(0) // the goroutine may have set it meanwhile
-	l.ready.Store(false)
-	return suspended
 }
 
 // observe records a won election. As the filter of a raft.Observer it runs on Raft's main goroutine, so it also sees a

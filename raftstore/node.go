@@ -78,8 +78,10 @@ type Config struct {
 
 	// Lead runs in its own goroutine once this server is the leader and has applied all entries of earlier terms. It must return
 	// soon after ctx is canceled, which happens when the leadership ends. Node.Leader reports this server only after Lead has
-	// called ready.
+	// called ready. Two calls never overlap: see leadership.awaitTermEnd.
 	Lead func(ctx context.Context, ready func())
+	// LeaderTasks returns the names of the tasks for which Lead is waiting, for the log. It must not block, and may be nil.
+	LeaderTasks func() []string
 }
 
 // A Node is one server's Raft instance. It implements state.Log.

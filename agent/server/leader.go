@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,19 +37,38 @@ type leaderLoop struct {
 	members       *reconciler
 	gate          *restoreGate
 	acls, entries primaryReplicator
+	running       *taskSet
 }
 
 func (s *Server) newLeaderLoop() *leaderLoop {
 	acls, entries := s.newReplicators()
 	return &leaderLoop{settings: s.Settings, current: s.Current, lan: s.LAN, wan: s.WAN, triggerSync: s.TriggerSync, log: s.Log, metrics: s.Metrics,
 		node: s.Raft, route: s.Router, services: s.services, caRenewer: s.newCARenewer(), members: s.newReconciler(), gate: s.gate,
-		acls: acls, entries: entries, founding: s.Founding}
+		acls: acls, entries: entries, founding: s.Founding, running: &s.leaderTasks}
 }
 
 // leaderTask runs for as long as this server is the leader.
 type leaderTask struct {
 	name string
 	run  func(ctx context.Context)
+}
+
+// A taskSet holds the names of the leader tasks that are running, so that the log can name one that hangs.
+type taskSet struct{ names sync.Map }
+
+// add adds a name until the returned function is called.
+func (s *taskSet) add(name string) (remove func()) {
+	s.names.Store(name, nil)
+	return func() { s.names.Delete(name) }
+}
+
+// list implements raftstore.Config.LeaderTasks.
+func (s *taskSet) list() (names []string) {
+	for name := range s.names.Range {
+		names = append(names, name.(string))
+	}
+	slices.Sort(names)
+	return names
 }
 
 // tasks lists all leader tasks. One that deletes data because of this server's configuration must first compare it: see sharedSettings.
@@ -101,7 +121,10 @@ func (l *leaderLoop) run(ctx context.Context, ready func()) {
 	l.triggerSync()
 	var wg sync.WaitGroup
 	for _, task := range l.tasks() {
-		wg.Go(func() { task.run(ctx) })
+		wg.Go(func() {
+			defer l.running.add(task.name)()
+			task.run(ctx)
+		})
 	}
 	wg.Wait()
 }
@@ -112,6 +135,7 @@ const establishRetry = time.Second
 // establish creates the state that clients expect once there is a leader, such as the CA root and the leader's catalog node.
 // Reads can arrive before it ends: see awaitNewCluster.
 func (l *leaderLoop) establish(ctx context.Context) error {
+	defer l.running.add("establish leadership")()
 	if err := l.ensureCA(ctx); err != nil {
 		l.log.Error("failed to initialize the CA root", "error", err)
 		return err

@@ -56,6 +56,7 @@ type Server struct {
 	Quorum       *quorumStatus
 	Federation   *federation.Federation
 	leaderLoop   *leaderLoop
+	leaderTasks  taskSet
 	bootstrapper *bootstrapper
 	lockDelays   session.Delays
 	directory    *directory
@@ -147,6 +148,7 @@ func (s *Server) Open() error {
 	conf.SendProbe = prober{s.Router.Pool}.send
 	calls := rpc.NewServer(rpc.ServerConfig{Calls: mux.Protocol(rpc.ProtocolCalls), Bulk: mux.Protocol(rpc.ProtocolBulk), Handler: s.Handler,
 		Log: s.Log.With("module", "agent.rpc"), Handshake: l.RPCHandshake, MaxArgs: maxArgs(l)})
+	conf.LeaderTasks = s.leaderTasks.list
 	conf.Lead = func(ctx context.Context, ready func()) {
 		select {
 		case <-s.opened:
