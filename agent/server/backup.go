@@ -4,20 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"reflect"
 	"time"
 
 	"lictor/agent/config"
 	"lictor/catalog"
-	"lictor/internal/acl"
 	"lictor/internal/enrollment"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
-	"lictor/internal/schema"
 	"lictor/internal/snapshot/backup"
-	"lictor/internal/state"
 	"lictor/raftstore"
 )
 
@@ -38,38 +35,31 @@ type backupScheduler struct {
 	node     *raftstore.Node
 	raft     *raftstore.Service
 	members  *reconciler
+	attempts *abandon.Runner // see leaderLoop.backupAttempts
 	// mostToRetain returns the highest snapshot_agent.snapshot.retain of any server.
 	mostToRetain func(context.Context) int
 
 	conf       config.Backup
-	since      time.Time    // start of leadership or last configuration change
-	saved      *backup.Last // the last snapshot of this leader; see lastBackup
-	job        *backup.Job
-	close      func() // closes the job's store
-	forced     bool   // back up now, regardless of the schedule
-	unverified bool   // the last snapshot has not been looked up at the destination
-	cleanedUp  bool   // the service has been removed from other nodes
-	running    chan backupResult
-	retry      time.Time // earliest next attempt
+	since      time.Time          // start of leadership or last configuration change
+	saved      *backup.Last       // the last snapshot of this leader; see lastBackup
+	job        *backup.Job        // of the last attempt, if that succeeded; nil while an attempt uses it
+	forced     bool               // back up now, regardless of the schedule
+	unverified bool               // the last snapshot has not been looked up at the destination
+	cleanedUp  bool               // the service has been removed from other nodes
+	running    chan backupResult  // nil unless an attempt is in flight
+	cancel     context.CancelFunc // cancels that attempt
+	retry      time.Time          // earliest next attempt
 	backoff    retry.Backoff
 	failed     int // consecutive failures
 }
 
-// backupResult is the outcome of an attempt. It is empty if no backup was due.
-type backupResult struct {
-	last *backup.Last
-	err  error
-}
-
 // runBackups is the leader task for scheduled snapshots.
 func (l *leaderLoop) runBackups(ctx context.Context) {
-	k := &backupScheduler{nodeName: l.settings.Node.Name, current: l.current, log: l.log, metrics: l.metrics,
-		node: l.node, raft: l.services.raft, members: l.members, mostToRetain: l.mostBackupsToRetain, since: time.Now(), close: func() {}}
+	k := &backupScheduler{nodeName: l.settings.Node.Name, current: l.current, log: l.log, metrics: l.metrics, attempts: &l.backupAttempts,
+		node: l.node, raft: l.services.raft, members: l.members, mostToRetain: l.mostBackupsToRetain, since: time.Now()}
 	defer func() {
-		if k.running != nil {
-			<-k.running // canceled by ctx
-		}
-		k.close()
+		k.cancelAttempt()
+		k.closeJob()
 	}()
 	tick := time.NewTicker(backupPoll)
 	defer tick.Stop()
@@ -88,7 +78,11 @@ func (l *leaderLoop) runBackups(ctx context.Context) {
 // poll applies configuration changes, starts a due backup and updates the health check.
 func (k *backupScheduler) poll(ctx context.Context) {
 	now := time.Now()
-	if conf := k.current().Backup; k.running == nil && !reflect.DeepEqual(conf, k.conf) {
+	conf := k.current().Backup
+	if k.running != nil && conf.Destination() != k.conf.Destination() {
+		k.cancelAttempt()
+	}
+	if k.running == nil && !reflect.DeepEqual(conf, k.conf) {
 		k.configure(ctx, conf, now)
 	}
 	if k.conf.Enabled() && k.running == nil && !now.Before(k.due(now)) {
@@ -99,11 +93,10 @@ func (k *backupScheduler) poll(ctx context.Context) {
 
 // configure applies new settings. A backup is due immediately if the destination changed or lacks the last snapshot.
 func (k *backupScheduler) configure(ctx context.Context, conf config.Backup, now time.Time) {
-	k.close()
+	k.closeJob()
 	k.forced = k.conf.Enabled() && (k.conf.Local != conf.Local || k.conf.S3 != conf.S3)
 	old := k.conf.Snapshot.Service
 	k.conf, k.since, k.retry, k.failed, k.cleanedUp, k.unverified = conf, now, time.Time{}, 0, false, true
-	k.job, k.close = nil, func() {}
 	k.backoff = retry.Backoff{Min: backupRetry, Max: min(backupRetryMax, max(conf.Snapshot.Interval, backupPoll))}
 	if old != "" && old != conf.Snapshot.Service {
 		k.deregister(ctx, old)
@@ -156,71 +149,13 @@ func (k *backupScheduler) atDestination(last *backup.Last) bool {
 	return last.Name != "" && last.Place == k.conf.Destination() && (static == "" || last.Name == static)
 }
 
-// backupLookupTimeout limits the lookup of the last snapshot. On timeout a new one is taken.
-const backupLookupTimeout = 15 * time.Second
-
-// backupExists reports whether the destination has the snapshot.
-func backupExists(ctx context.Context, job *backup.Job, last *backup.Last) bool {
-	ctx, cancel := context.WithTimeout(ctx, backupLookupTimeout)
-	defer cancel()
-	return job.CheckExists(ctx, last) == nil
-}
-
-// begin starts an attempt in the background. It skips the snapshot if the last one is up to date and still exists.
-func (k *backupScheduler) begin(ctx context.Context, now time.Time) {
-	k.running = make(chan backupResult, 1)
-	job, err := k.open()
-	if err != nil {
-		k.running <- backupResult{err: err}
-		return
-	}
-	limit := max(k.conf.Snapshot.Interval, time.Hour)
-	done, retain := k.running, k.conf.Snapshot.Retain
-	last := k.lastBackup()
-	upToDate := k.upToDate(&last, now)
-	go func() { // runBackups waits for the result
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		if upToDate && backupExists(ctx, job, &last) {
-			done <- backupResult{}
-			return
-		}
-		job.Retain = max(retain, k.mostToRetain(ctx))
-		last, err := job.Run(ctx)
-		k.metrics.Sample("snapshot_agent.save").Since(now)
-		done <- backupResult{last, err}
-	}()
-}
-
-// open returns the job for the current configuration.
-func (k *backupScheduler) open() (*backup.Job, error) {
-	if k.job != nil {
-		return k.job, nil
-	}
-	job := &backup.Job{Store: backup.Directory(k.conf.Local.Path), Place: k.conf.Destination(), Verify: schema.VerifySnapshot,
-		Cluster: raftstore.ClusterID(k.node.DB().ReadUnwatched()),
-		Save: func(ctx context.Context, w io.Writer) (index uint64, err error) {
-			err = k.raft.Save(ctx, acl.AllowAll(), state.ReadOptions{}, w, func(at uint64, _ state.ReadMeta) { index = at })
-			return index, err
-		}}
-	if c := &k.conf.S3; c.Bucket != "" {
-		bucket, err := backup.OpenBucket(backup.BucketConfig{Bucket: c.Bucket, Prefix: c.Prefix, Region: c.Region, Endpoint: c.Endpoint, CAFile: c.CAFile,
-			AccessKey: c.AccessKey, SecretKey: c.SecretKey, PathStyle: c.PathStyle, HostStyle: c.HostStyle, Encrypt: c.Encrypt, KMS: c.KMS, KMSKey: c.KMSKey})
-		if err != nil {
-			return nil, err
-		}
-		job.Store, job.Static, k.close = bucket, c.Static, bucket.Close
-	}
-	k.job = job
-	return job, nil
-}
-
 // finish records an attempt's result and schedules a retry on failure.
 func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
-	k.running = nil
 	if ctx.Err() != nil {
+		k.finishCanceled(r)
 		return
 	}
+	k.running, k.job = nil, r.job
 	k.unverified = false
 	k.forced = r.last == nil && r.err != nil
 	if err := k.record(ctx, r); err != nil {
@@ -235,8 +170,7 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 		k.backoff.Reset()
 		return
 	}
-	k.close() // reread credentials and CA files on the next attempt
-	k.job, k.close = nil, func() {}
+	k.closeJob() // reread credentials and CA files on the next attempt
 	k.failed++
 	k.metrics.Counter(backupFailures).Inc()
 	wait := k.backoff.Next()

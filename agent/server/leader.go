@@ -13,6 +13,7 @@ import (
 	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/internal/enrollment"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/mesh/ca"
@@ -38,6 +39,9 @@ type leaderLoop struct {
 	gate          *restoreGate
 	acls, entries primaryReplicator
 	running       *taskSet
+
+	// backupAttempts remembers abandoned backups across terms, so that a destination that hangs has only one.
+	backupAttempts abandon.Runner
 }
 
 func (s *Server) newLeaderLoop() *leaderLoop {
