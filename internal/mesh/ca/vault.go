@@ -22,7 +22,7 @@ type vaultCA struct {
 
 // call runs an operation with this server's client, and counts its failure.
 func (v *vaultCA) call(ctx context.Context, operation func(*vaultClient) error) error {
-	client, err := v.service.vaultClient(v.config.vault)
+	client, err := v.service.vaultClient(ctx, v.config.vault)
 	if err == nil {
 		err = operation(client)
 	}

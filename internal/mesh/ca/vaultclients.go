@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/ca/vault"
 )
@@ -68,6 +69,17 @@ type vaultClients struct {
 	mu      sync.Mutex     // guards the fields below; never held during a request to Vault
 	open    []*vaultClient // the most recently used last
 	stopped bool
+	files   *abandon.Runner
+}
+
+// fileRunner returns the limit on hung reads that all clients share.
+func (cs *vaultClients) fileRunner() *abandon.Runner {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if cs.files == nil {
+		cs.files = vault.NewFileRunner()
+	}
+	return cs.files
 }
 
 func identityOf(config *vault.Config) string {
@@ -125,13 +137,13 @@ func (cs *vaultClients) sweep(stop bool) {
 	cs.evict()
 }
 
-func (s *Service) vaultClient(config *vault.Config) (*vaultClient, error) {
+func (s *Service) vaultClient(ctx context.Context, config *vault.Config) (*vaultClient, error) {
 	if c := s.clients.find(config); c != nil {
 		return c, nil
 	}
 	logger := cmp.Or(s.Vault.Logger, slog.New(slog.DiscardHandler))
 	own := s.Bootstrap.vaultConfig()
-	client, err := vault.New(*config, vault.Options{Logger: logger, Dial: s.Vault.Dial, ReadFile: s.fileReader(config),
+	client, err := vault.New(ctx, *config, vault.Options{Logger: logger, Dial: s.Vault.Dial, ReadFile: s.fileReader(config), Files: s.clients.fileRunner(),
 		MustVerify: own != nil && own.RequiresVerification(),
 		Trusted:    func() bool { return len(s.grantsFor(config)) > 0 }, LoginHint: func() string { return s.loginHint(config) }})
 	if err != nil {

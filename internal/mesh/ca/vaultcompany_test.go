@@ -14,7 +14,7 @@ import (
 func mountBelowCompany(t *testing.T, v *fakevault.Vault, mount string, pathLength int) {
 	const ttl = 1000 * time.Hour
 	config := vault.Config{Address: fakevault.Address, Token: v.Token(), RootPKIPath: "company", IntermediatePKIPath: mount}
-	c, err := vault.New(config, vault.Options{Dial: v.Dial, Logger: slog.New(slog.DiscardHandler)})
+	c, err := vault.New(t.Context(), config, vault.Options{Dial: v.Dial, Logger: slog.New(slog.DiscardHandler)})
 	noError(t, err)
 	defer c.Close()
 	key := vault.Key{CommonName: "company", URI: "spiffe://example.com", Type: "ec", Bits: 256}

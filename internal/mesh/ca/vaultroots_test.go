@@ -78,7 +78,7 @@ func TestPolicyAllowsOnlyTheDefaultIssuer(t *testing.T) {
 func TestRootMountAwaitsCertificate(t *testing.T) {
 	withVault(t, func(t *testing.T, v *fakevault.Vault) {
 		v.MountWithLimit("root", 0)
-		c, err := vault.New(vault.Config{Address: fakevault.Address, Token: v.Token(), IntermediatePKIPath: "root"}, vault.Options{Dial: v.Dial})
+		c, err := vault.New(t.Context(), vault.Config{Address: fakevault.Address, Token: v.Token(), IntermediatePKIPath: "root"}, vault.Options{Dial: v.Dial})
 		noError(t, err)
 		defer c.Close()
 		_, err = c.IntermediateCSR(t.Context(), vault.Key{CommonName: "mesh", Type: "ec"}, "company")
@@ -97,7 +97,7 @@ func TestMountShortensGeneratedRoot(t *testing.T) {
 			v.MountWithLimit(mount, limit)
 			var log strings.Builder
 			config := vault.Config{Address: fakevault.Address, Token: v.Token(), RootPKIPath: mount, IntermediatePKIPath: "int"}
-			c, err := vault.New(config, vault.Options{Dial: v.Dial, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			c, err := vault.New(t.Context(), config, vault.Options{Dial: v.Dial, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 			noError(t, err)
 			_, err = c.PrepareRoot(t.Context(), vault.Key{CommonName: "mesh", Type: "ec"}, 10*year)
 			c.Close()

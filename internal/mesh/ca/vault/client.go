@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/sys/socket"
 )
 
@@ -32,6 +33,8 @@ type Options struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// ReadFile reads credentials at each login, and certificates and keys for each connection. The default is ReadFile.
 	ReadFile func(path string) ([]byte, error)
+	// Files limits the reads of files. Clients that replace each other must share it. The default is NewFileRunner().
+	Files *abandon.Runner
 	// Trusted reports whether this server's own configuration chose the address. Only then may it be a Unix socket, or be shown the
 	// environment's client certificate. The default is false.
 	Trusted func() bool
@@ -54,7 +57,8 @@ type Client struct {
 }
 
 // New returns a client without contacting Vault. The client logs in at its first call, and renews its token until Close.
-func New(config Config, options Options) (*Client, error) {
+// ctx ends only the wait for the TLS files.
+func New(ctx context.Context, config Config, options Options) (*Client, error) {
 	if err := config.Validate(false); err != nil {
 		return nil, err
 	}
@@ -65,11 +69,14 @@ func New(config Config, options Options) (*Client, error) {
 	if options.ReadFile == nil {
 		options.ReadFile = ReadFile
 	}
+	if options.Files == nil {
+		options.Files = NewFileRunner()
+	}
 	if options.Trusted == nil {
 		options.Trusted = func() bool { return false }
 	}
 	c := &Client{config: config, options: options}
-	if _, err := c.tlsConfig(environment{}); err != nil {
+	if _, err := c.tlsConfig(ctx, environment{}); err != nil {
 		return nil, configError("%w", err)
 	}
 	c.routes = &routes{client: c, direct: c.newTransport(environment{})}

@@ -20,7 +20,7 @@ import (
 
 func newClient(t *testing.T, changes object, options Options) *Client {
 	t.Helper()
-	c, err := New(parse(t, raw(changes)), options)
+	c, err := New(t.Context(), parse(t, raw(changes)), options)
 	if err != nil {
 		t.Fatal(err)
 	}

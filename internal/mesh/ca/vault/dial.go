@@ -10,6 +10,9 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
+
+	"lictor/internal/foundation/abandon"
 )
 
 // connectContext limits a connection attempt, which net/http continues after its request was canceled.
@@ -38,7 +41,7 @@ func (c *Client) dial(ctx context.Context, network, address string) (net.Conn, e
 func (c *Client) dialTLS(ctx context.Context, env environment, network, address string) (net.Conn, error) {
 	ctx, cancel := c.connectContext(ctx)
 	defer cancel()
-	config, err := c.tlsConfig(env)
+	config, err := c.tlsConfig(ctx, env)
 	if err != nil {
 		return nil, err
 	}
@@ -58,13 +61,18 @@ func (c *Client) dialTLS(ctx context.Context, env environment, network, address 
 }
 
 // tlsConfig takes from env only the settings that the configuration lacks.
-func (c *Client) tlsConfig(env environment) (*tls.Config, error) {
+func (c *Client) tlsConfig(ctx context.Context, env environment) (*tls.Config, error) {
 	if c.config.CAFile != "" || c.config.CAPath != "" {
 		env.caFile, env.caPath, env.caPEM = c.config.CAFile, c.config.CAPath, ""
 	}
 	if c.config.CertFile != "" || !c.options.Trusted() {
 		env.certFile, env.keyFile = c.config.CertFile, c.config.KeyFile
 	}
+	name := strings.Join(strings.Fields("read TLS files "+cmp.Or(env.caFile, env.caPath)+" "+env.certFile+" "+env.keyFile), " ")
+	return abandon.Do(ctx, c.options.Files, name, func() (*tls.Config, error) { return c.readTLSConfig(env) })
+}
+
+func (c *Client) readTLSConfig(env environment) (*tls.Config, error) {
 	roots, err := c.trustedCAs(env)
 	if err != nil {
 		return nil, err

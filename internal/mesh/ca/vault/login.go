@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"lictor/internal/foundation/abandon"
 )
 
 // A loginField is a field of a login request. Its value is the parameter of the same name, or else the content of a file.
@@ -65,14 +67,14 @@ func (m *AuthMethod) validate() error {
 }
 
 // loginRequest reads the credential files again, because they are replaced while the agent runs.
-func (c *Client) loginRequest() (request, error) {
+func (c *Client) loginRequest(ctx context.Context) (request, error) {
 	m := c.config.AuthMethod
 	r := c.authRequest(http.MethodPut, strings.Trim(cmp.Or(m.MountPath, m.Type), "/")+"/login")
 	r.body = map[string]any{}
 	for _, field := range loginFields[m.Type] {
 		value := m.param(field.name)
 		if file := m.file(field); file != "" {
-			content, err := c.options.ReadFile(file)
+			content, err := abandon.Do(ctx, c.options.Files, "read "+file, func() ([]byte, error) { return c.options.ReadFile(file) })
 			if err != nil {
 				return request{}, fmt.Errorf("%w: cannot log in without %s: %w", ErrUnavailable, field.name, err)
 			}
@@ -129,7 +131,7 @@ func (c *Client) login(ctx context.Context) (*token, error) {
 	if c.config.AuthMethod == nil {
 		return c.lookup(ctx, strings.TrimSpace(c.config.Token))
 	}
-	r, err := c.loginRequest()
+	r, err := c.loginRequest(ctx)
 	if err != nil {
 		return nil, err
 	}

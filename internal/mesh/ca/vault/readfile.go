@@ -5,10 +5,15 @@ import (
 	"io"
 	"io/fs"
 	"os"
+
+	"lictor/internal/foundation/abandon"
 )
 
 // maxFileSize limits a credential, key or certificate file.
 const maxFileSize = 1 << 20
+
+// NewFileRunner returns a value for Options.Files. It gives up before a request does, so that the error names the file.
+func NewFileRunner() *abandon.Runner { return &abandon.Runner{Timeout: requestTimeout * 4 / 5, Max: 8} }
 
 // ReadFile reads a regular file of at most 1 MiB. It refuses pipes and devices, which could block forever.
 func ReadFile(path string) ([]byte, error) { return readRegular(path, os.Stat, os.Open) }

@@ -92,7 +92,7 @@ func (rs *routes) choose(req *http.Request) (*http.Transport, error) {
 	transport := rs.client.newTransport(env)
 	if proxy != nil {
 		// In a tunnel, net/http makes the handshake. Renewed TLS files are read when a failure ends this route.
-		config, err := rs.client.tlsConfig(env)
+		config, err := rs.client.tlsConfig(req.Context(), env)
 		if err != nil {
 			return rs.direct, err
 		}

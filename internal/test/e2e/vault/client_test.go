@@ -35,7 +35,7 @@ func TestClientWithFakeVault(t *testing.T) {
 
 func (b backend) client(t *testing.T, root, intermediate string) *vault.Client {
 	b.config.RootPKIPath, b.config.IntermediatePKIPath = root, intermediate
-	c := must(vault.New(b.config, b.options))(t)
+	c := must(vault.New(t.Context(), b.config, b.options))(t)
 	t.Cleanup(c.Close)
 	return c
 }
