@@ -20,6 +20,7 @@ import (
 	"lictor/agent/config"
 	"lictor/agent/router"
 	"lictor/internal/consulwire/transport"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/atrest"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/atomicfile"
@@ -52,6 +53,7 @@ type ClientConfig struct {
 type Client struct {
 	cfg    ClientConfig
 	fileMu sync.Mutex // serializes writes to the persisted response
+	files  abandon.Runner
 
 	roots     chan []*x509.Certificate // the latest CA roots that awaitRenewal has not seen
 	refused   chan struct{}            // signaled when a server does not trust the certificate
@@ -162,7 +164,7 @@ func (ac *Client) requestWithRetry(ctx context.Context) (*response, error) {
 
 // request tries each configured server once.
 func (ac *Client) request(ctx context.Context, pool *rpc.Pool) (*response, error) {
-	token, err := ac.introToken()
+	token, err := abandon.Do(ctx, &ac.files, "read intro_token_file "+ac.cfg.Auto.Config.IntroFile, ac.introToken)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +239,8 @@ func (ac *Client) persist(resp *response) error {
 
 // renewConfig repeats the request before each certificate expires, until ctx is done. Only reloadable settings take effect.
 func (ac *Client) renewConfig(ctx context.Context, pool *rpc.Pool, apply func(settings string)) {
-	loaded := *ac.cfg.Certs.AutoCert() // by another Client
+	ac.files.Timeout = abandon.FileTimeout // a start may wait longer, as for the writer of a named pipe
+	loaded := *ac.cfg.Certs.AutoCert()     // by another Client
 	ac.install(&loaded)
 	wait := renewalDelay(loaded.Pair.Leaf, time.Now())
 	if verify(&loaded) != nil { // 0.4.0 persisted certificates that violate name constraints

@@ -2,6 +2,7 @@ package enroll
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"lictor/agent/token"
 	"lictor/gossip"
 	"lictor/internal/enrollment"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
@@ -59,6 +61,7 @@ type Renewer struct {
 	cfg       RenewerConfig
 	host      *Host
 	cluster   Cluster
+	files     abandon.Runner
 	wake      chan struct{} // ends a backoff
 	requested time.Time     // start of the last request; used only by requestLoop
 	confirmAt time.Time     // when confirm is due, or zero; used only by requestLoop
@@ -80,7 +83,7 @@ type Renewer struct {
 
 // NewRenewer installs the saved credentials, even if they have expired. A server first signs a new certificate if it needs one.
 func NewRenewer(h *Host, c RenewerConfig) (*Renewer, error) {
-	r := &Renewer{cfg: c, host: h, problems: map[string]bool{}, wake: make(chan struct{}, 1)}
+	r := &Renewer{files: abandon.Runner{Timeout: abandon.FileTimeout}, cfg: c, host: h, problems: map[string]bool{}, wake: make(chan struct{}, 1)}
 	r.wanted.Store(true)
 	for name, secret := range h.state.Load().Superseded {
 		if c.Tokens.Get(name) == secret {
@@ -259,7 +262,11 @@ func (r *Renewer) request(ctx context.Context, saved *record) (*request, *enroll
 			return q, resp, err
 		}
 	}
-	joinToken, _ := h.cfg.Settings().Enrollment.JoinToken() // an enrolled host may have deleted or replaced the file
+	settings := &h.cfg.Settings().Enrollment
+	joinToken, err := abandon.Do(ctx, &r.files, "read enrollment.token_file "+settings.TokenFile, settings.JoinToken)
+	if errors.Is(err, abandon.ErrTimeout) { // other errors are expected: an enrolled host may have deleted or replaced the file
+		r.cfg.Log.Warn("renewing the agent's credentials without the join token", "error", err)
+	}
 	if withToken, err := h.newRequest(saved, joinToken); err == nil {
 		withToken.args.NodeID, q = q.args.NodeID, withToken
 	}
