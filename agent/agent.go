@@ -27,6 +27,8 @@ import (
 	"lictor/health"
 	"lictor/httpapi"
 	"lictor/httpapi/listener"
+	"lictor/internal/foundation/abandon"
+	"lictor/internal/foundation/ctxmutex"
 	"lictor/internal/foundation/logging"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
@@ -107,7 +109,7 @@ type Agent struct {
 	conns     *listener.ConnLimiter
 	grpc      grpcPorts
 
-	reload       sync.Mutex      // serializes reloads and guards the next two fields
+	reload       ctxmutex.Mutex  // serializes reloads and guards the next two fields
 	autoSettings string          // settings from auto_config, as JSON
 	warned       map[string]bool // configuration warnings already logged
 
@@ -137,9 +139,11 @@ func New(c Config) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &env{lifecycle: lifecycle{Log: logs.Slog(), failed: make(chan error, 1)}, tick: retry.NewTick()}
+	e := &env{lifecycle: lifecycle{Log: logs.Slog(), failed: make(chan error, 1)}, tick: retry.NewTick(),
+		files: &abandon.Runner{Timeout: abandon.FileTimeout, Max: maxHungReads}}
 	a := &Agent{Config: c, env: e, logs: logs, warned: map[string]bool{}, left: make(chan struct{})}
 	a.restart.accepted, a.restart.loaded = make(chan struct{}), loaded
+	a.restart.validator.Timeout = restartCheckTimeout
 	if c.Handoff.DataDir != loaded.Config.DataDir() {
 		a.Handoff = Handoff{}
 	}
@@ -222,7 +226,7 @@ func (a *Agent) Stop() error {
 	if len(a.cleanups) == 0 {
 		return nil
 	}
-	notify("STOPPING=1")
+	a.readiness.send("STOPPING=1")
 	a.Log.Info("stopping agent")
 	a.transferWork()
 	return a.stopComponents()

@@ -17,6 +17,7 @@ import (
 	"lictor/agent/server"
 	"lictor/agent/token"
 	"lictor/httpapi"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/atrest"
 	"lictor/internal/foundation/sys/atomicfile"
 	"lictor/internal/rpc"
@@ -26,6 +27,7 @@ import (
 type keyRotator struct {
 	dataDir string // "" in dev mode
 	keyring *atrest.Keyring
+	files   *abandon.Runner
 	tokens  *token.Store
 	local   *local.State
 	source  credentialSource
@@ -54,11 +56,11 @@ func loadKeys(c *config.Config) (*atrest.Keys, error) {
 }
 
 // newKeys rereads the key file. It fails if a key in use is missing.
-func (k *keyRotator) newKeys(c *config.Config) (*atrest.Keys, error) {
+func (k *keyRotator) newKeys(ctx context.Context, c *config.Config) (*atrest.Keys, error) {
 	if k.dataDir == "" {
 		return nil, nil
 	}
-	keys, err := loadKeys(c)
+	keys, err := abandon.Do(ctx, k.files, "read encryption_at_rest.key_file "+c.AtRest.KeyFile, func() (*atrest.Keys, error) { return loadKeys(c) })
 	if err != nil {
 		return nil, err
 	}
@@ -179,9 +181,11 @@ func (p process) RotateAtRest(ctx context.Context) (any, error) {
 	if p.Cfg.DataDir() == "" {
 		return nil, errNoDataDir()
 	}
-	p.reload.Lock()
+	if err := p.reload.Lock(p.ctx); err != nil {
+		return nil, err
+	}
 	defer p.reload.Unlock()
-	keys, err := p.keyRotator().newKeys(p.current.Load())
+	keys, err := p.keyRotator().newKeys(p.ctx, p.current.Load())
 	if err != nil {
 		return nil, err
 	}
@@ -219,5 +223,5 @@ func (k *keyRotator) reencrypt(ctx context.Context) error {
 }
 
 func (a *Agent) keyRotator() *keyRotator {
-	return &keyRotator{dataDir: a.Cfg.DataDir(), keyring: &a.keyring, tokens: a.Tokens, local: a.local, source: a.credentials, server: a.server}
+	return &keyRotator{dataDir: a.Cfg.DataDir(), keyring: &a.keyring, files: a.files, tokens: a.Tokens, local: a.local, source: a.credentials, server: a.server}
 }

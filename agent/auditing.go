@@ -14,6 +14,7 @@ import (
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/enrollment"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/logging"
 	"lictor/internal/rpc"
 )
@@ -29,7 +30,7 @@ type auditTrail struct {
 func (t *auditTrail) openAudit() error {
 	l := audit.New(audit.Config{Datacenter: t.Cfg.Node.Datacenter, Node: t.Cfg.Node.Name, Log: t.Log.With("module", "agent.audit"),
 		Written: t.countAudit("audit.written"), Lost: t.countAudit("audit.lost")})
-	if err := l.Reload(auditSinks(t.Cfg)); err != nil {
+	if err := l.Reload(t.ctx, auditSinks(t.Cfg)); err != nil {
 		return err
 	}
 	t.sinks = l
@@ -40,6 +41,13 @@ func (t *auditTrail) openAudit() error {
 		}
 	}
 	return nil
+}
+
+// reloadSinks applies the audit settings of c, unless a sink cannot be opened in time.
+func (t *auditTrail) reloadSinks(ctx context.Context, c *config.Config) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, abandon.FileTimeout, abandon.ErrTimeout)
+	defer cancel()
+	return t.sinks.Reload(ctx, auditSinks(c))
 }
 
 // countAudit returns a function that counts audit records. The metric starts at zero, so that alerts see its first increase.

@@ -2,7 +2,9 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"time"
@@ -10,10 +12,14 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"lictor/agent/config"
+	"lictor/internal/foundation/abandon"
 )
 
 // reloadDebounce is how long the configuration files must be unchanged before a reload, so that a series of writes causes only one.
 const reloadDebounce = 500 * time.Millisecond
+
+// rescanInterval is the time between attempts to list configuration files on a hung mount.
+const rescanInterval = 5 * time.Second
 
 // startAutoReload implements auto_reload_config.
 func (a *Agent) startAutoReload() {
@@ -29,16 +35,17 @@ func (a *Agent) startAutoReload() {
 	if err := w.watchDirs(); err != nil {
 		a.Log.Error("auto_reload_config: failed to watch a configuration directory", "error", err)
 	}
-	w.changed()
+	w.changed(w.statFiles())
 	a.tasks.Go(func() {
-		defer events.Close()
 		w.run(a.ctx, a.Log, a.ReloadNow)
+		_ = closeInTime("stop watching", events.Close) // it waits for a hung attempt to add a directory
 	})
 }
 
 func (w *sourceWatch) run(ctx context.Context, log *slog.Logger, reload func()) {
 	debounce := time.NewTimer(reloadDebounce)
 	debounce.Stop()
+	scans := &abandon.Runner{Timeout: abandon.FileTimeout}
 	for {
 		select {
 		case <-w.events.Events:
@@ -46,10 +53,16 @@ func (w *sourceWatch) run(ctx context.Context, log *slog.Logger, reload func()) 
 		case err := <-w.events.Errors:
 			log.Warn("auto_reload_config", "error", err)
 		case <-debounce.C:
-			if err := w.watchDirs(); err != nil {
+			files, err := abandon.Do(ctx, scans, readStep(w.sources.Paths), func() (map[string]os.FileInfo, error) {
+				err := w.watchDirs()
+				return w.statFiles(), err
+			})
+			if err != nil && ctx.Err() == nil && !errors.Is(err, abandon.ErrStillHung) {
 				log.Warn("auto_reload_config", "error", err)
 			}
-			if w.changed() {
+			if files == nil { // a mount that recovers sends no event
+				debounce.Reset(rescanInterval)
+			} else if w.changed(files) {
 				log.Info("configuration file changed, reloading")
 				reload()
 			}
@@ -95,19 +108,22 @@ func resolved(path string) string {
 	return path
 }
 
-// changed reports whether the set of files or their content differs from the previous call.
-func (w *sourceWatch) changed() bool {
-	before := w.seen
-	w.seen = map[string]os.FileInfo{}
-	same := true
+// statFiles returns the metadata of the configuration files by path. The result is not nil.
+func (w *sourceWatch) statFiles() map[string]os.FileInfo {
+	files := map[string]os.FileInfo{}
 	for _, file := range w.sources.Files() {
-		info, err := os.Stat(file)
-		if err != nil {
-			continue
+		if info, err := os.Stat(file); err == nil {
+			files[file] = info
 		}
-		w.seen[file] = info
-		old := before[file]
-		same = same && old != nil && os.SameFile(old, info) && old.Size() == info.Size() && old.ModTime().Equal(info.ModTime())
 	}
-	return !same || len(w.seen) != len(before)
+	return files
+}
+
+// changed reports whether the set of files or their content differs from the previous call.
+func (w *sourceWatch) changed(files map[string]os.FileInfo) bool {
+	before := w.seen
+	w.seen = files
+	return !maps.EqualFunc(before, files, func(old, info os.FileInfo) bool {
+		return os.SameFile(old, info) && old.Size() == info.Size() && old.ModTime().Equal(info.ModTime())
+	})
 }

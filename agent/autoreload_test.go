@@ -94,19 +94,19 @@ func TestOnlyConfigurationReloads(t *testing.T) {
 	}
 	defer events.Close()
 	w := &sourceWatch{events: events, sources: config.Sources{Paths: []string{dir}}}
-	w.changed()
+	w.changed(w.statFiles())
 	write(t, dir, "agent.log", "line")
-	if w.changed() {
+	if w.changed(w.statFiles()) {
 		t.Error("another file counts as a change")
 	}
 	write(t, dir, "b.json", "{}")
-	if !w.changed() {
+	if !w.changed(w.statFiles()) {
 		t.Error("a new file was not detected")
 	}
 	if err := os.Remove(filepath.Join(dir, "a.hcl")); err != nil {
 		t.Fatal(err)
 	}
-	if !w.changed() {
+	if !w.changed(w.statFiles()) {
 		t.Error("a removed file was not detected")
 	}
 }

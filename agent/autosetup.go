@@ -1,10 +1,14 @@
 package agent
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"strings"
 
 	"lictor/agent/autoconfig"
 	"lictor/agent/config"
+	"lictor/internal/foundation/abandon"
 )
 
 // newAutoClient returns an auto_config and auto_encrypt client for the startup configuration.
@@ -44,7 +48,7 @@ func (a *Agent) autoConfigure() error {
 	if a.autoSettings, err = a.newAutoClient().Load(a.ctx); err != nil {
 		return err
 	}
-	loaded, err := a.load()
+	loaded, err := a.load(a.autoSettings)
 	if err != nil {
 		return fmt.Errorf("auto_config: apply settings from the servers: %w", err)
 	}
@@ -56,20 +60,33 @@ func (a *Agent) autoConfigure() error {
 }
 
 // load reads the configuration. Settings from auto_config have the lowest precedence.
-func (a *Agent) load() (*config.Loaded, error) {
+func (a *Agent) load(autoSettings string) (*config.Loaded, error) {
 	loaded, err := a.Load()
 	if err == nil {
 		a.implied.apply(loaded.Config)
 	}
-	if err != nil || a.autoSettings == "" {
+	if err != nil || autoSettings == "" {
 		return loaded, err
 	}
-	return loaded.WithDefaults(a.autoSettings)
+	return loaded.WithDefaults(autoSettings)
+}
+
+// loadInTime is load for a running agent, which does not wait for a hung mount. The caller holds the reload mutex.
+func (a *Agent) loadInTime(ctx context.Context) (*config.Loaded, error) {
+	settings := a.autoSettings
+	return abandon.Do(ctx, a.files, a.sourcesStep("read"), func() (*config.Loaded, error) { return a.load(settings) })
+}
+
+// sourcesStep names an operation on the configuration files.
+func (a *Agent) sourcesStep(verb string) string {
+	return verb + " " + cmp.Or(strings.Join(a.sources.Paths, ", "), "the configuration")
 }
 
 // applyAutoSettings reloads the configuration with renewed auto_config settings.
 func (a *Agent) applyAutoSettings(settings string) {
-	a.reload.Lock()
+	if a.reload.Lock(a.ctx) != nil {
+		return
+	}
 	a.autoSettings = settings
 	a.reload.Unlock()
 	a.ReloadNow()

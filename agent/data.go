@@ -185,11 +185,13 @@ func (d *dataDirectory) writePID() error {
 		return fmt.Errorf("pid_file: %w", err)
 	}
 	d.onStop(func() error {
-		// In a directory that the agent cannot write, an empty file is the next best thing to none.
-		if err := os.Remove(target); err != nil && !errors.Is(err, os.ErrNotExist) && os.Truncate(target, 0) != nil {
-			return fmt.Errorf("pid_file: %w", err)
-		}
-		return nil
+		return closeInTime("remove pid_file "+target, func() error {
+			// In a directory that the agent cannot write, an empty file is the next best thing to none.
+			if err := os.Remove(target); err != nil && !errors.Is(err, os.ErrNotExist) && os.Truncate(target, 0) != nil {
+				return fmt.Errorf("pid_file: %w", err)
+			}
+			return nil
+		})
 	})
 	return nil
 }

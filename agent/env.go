@@ -7,10 +7,12 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"lictor/agent/config"
 	"lictor/agent/enroll"
 	"lictor/agent/token"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/atrest"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
@@ -39,6 +41,14 @@ func (l *lifecycle) runCleanups() error {
 	return errors.Join(errs...)
 }
 
+// closeTimeout is how long a stop waits for each file outside the data directory.
+const closeTimeout = 5 * time.Second
+
+// closeInTime runs a cleanup that uses such a file, and abandons it after closeTimeout.
+func closeInTime(name string, cleanup func() error) error {
+	return (&abandon.Runner{Timeout: closeTimeout}).Run(context.Background(), name, cleanup)
+}
+
 // fail delivers a fatal error to Agent.Failed, which stops the agent.
 func (l *lifecycle) fail(err error) {
 	select {
@@ -58,6 +68,7 @@ type env struct {
 	Tokens  *token.Store
 	keyring atrest.Keyring // keys for encryption at rest
 	tick    retry.Tick
+	files   *abandon.Runner // for files outside the data directory
 
 	credentials credentialSource
 	enrolled    *enroll.Host // nil without enrollment

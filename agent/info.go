@@ -138,7 +138,7 @@ func (p process) Version() any {
 }
 
 // Reload implements httpapi.Process.
-func (p process) Reload() ([]string, error) { return p.reloadConfig() }
+func (p process) Reload() ([]string, error) { return p.reloadConfig(p.ctx) }
 
 // Leave implements httpapi.Process.
 func (p process) Leave(ctx context.Context) error { return p.Agent.Leave(ctx) }
@@ -193,6 +193,6 @@ func (a *Agent) httpConfig() httpapi.Config {
 	}
 	c.ScratchDir = a.Cfg.DataDir()
 	c.ACLDefaults = a.Cfg.ACLDefaults()
-	c.UI, c.UIPath = uiHandler(a.Cfg)
+	c.UI, c.UIPath = uiHandler(a.Cfg, a.Log)
 	return c
 }

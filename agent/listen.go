@@ -14,6 +14,7 @@ import (
 	"os/user"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -129,7 +130,28 @@ func listen(l config.Listen, sockets *config.Sockets) (net.Listener, error) {
 		listener.Close()
 		return nil, err
 	}
-	return socket.ReserveDescriptors(listener, socket.Client), nil
+	return socket.ReserveDescriptors(newUnixListener(listener.(*net.UnixListener), l.Address), socket.Client), nil
+}
+
+// A unixListener closes although its file is on a hung mount.
+type unixListener struct {
+	*net.UnixListener
+	unlink func()
+}
+
+func newUnixListener(l *net.UnixListener, path string) net.Listener {
+	l.SetUnlinkOnClose(false)
+	return unixListener{l, sync.OnceFunc(func() {
+		if !strings.HasPrefix(path, "@") { // an abstract socket has no file
+			_ = closeInTime(path, func() error { return os.Remove(path) }) // the next start removes a file that stays
+		}
+	})}
+}
+
+// Close implements net.Listener.
+func (l unixListener) Close() error {
+	l.unlink()
+	return l.UnixListener.Close()
 }
 
 // socketInUse reports whether a process is listening on a Unix socket.

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -21,6 +22,9 @@ const (
 	// While a server loads its state, it asks systemd every extendInterval for startExtension more.
 	extendInterval = 5 * time.Second
 	startExtension = time.Minute
+
+	// notifyTimeout limits the wait for a notify socket whose queue is full.
+	notifyTimeout = time.Second
 )
 
 // readiness tracks the startup state reported to systemd.
@@ -28,13 +32,14 @@ type readiness struct {
 	*lifecycle
 	pools    *gossipPools
 	notified atomic.Bool // READY=1 has been sent
+	retrying atomic.Bool // a goroutine is repeating READY=1
 }
 
 // notifyReady sends READY=1. With retry_join it first waits in the background for a LAN join, so that units ordered after
 // the agent find a cluster.
 func (r *readiness) notifyReady(started time.Time, retryJoin bool) {
 	send := func() {
-		notify("READY=1")
+		r.send("READY=1")
 		r.notified.Store(true)
 	}
 	if !retryJoin || os.Getenv("NOTIFY_SOCKET") == "" {
@@ -70,7 +75,7 @@ func extendingStartTimeout(step func() error) error {
 		for {
 			select {
 			case <-tick.C:
-				notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", startExtension.Microseconds()))
+				_ = notify(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", startExtension.Microseconds())) // the next tick repeats it
 			case <-done:
 				return
 			}
@@ -82,23 +87,46 @@ func extendingStartTimeout(step func() error) error {
 // notifyReload reports a reload state to systemd, unless that would end the wait of notifyReady.
 func (r *readiness) notifyReload(state string) {
 	if r.notified.Load() {
-		notify(state)
+		r.send(state)
+	}
+}
+
+// send reports a state to systemd. If the socket is not being read, it repeats READY=1 in the background until the agent stops,
+// because systemd would otherwise fail the start or the reload.
+func (r *readiness) send(state string) {
+	if !errors.Is(notify(state), os.ErrDeadlineExceeded) {
+		return
+	}
+	r.Log.Warn("failed to notify systemd: NOTIFY_SOCKET is not being read", "state", state)
+	if state == "READY=1" && !r.retrying.Swap(true) {
+		go func() {
+			defer r.retrying.Store(false)
+			for r.ctx.Err() == nil {
+				if !errors.Is(notify(state), os.ErrDeadlineExceeded) {
+					return
+				}
+			}
+		}()
 	}
 }
 
 // notify sends a state change to systemd if NOTIFY_SOCKET is set (sd_notify(3)).
-func notify(state string) {
+func notify(state string) error {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {
-		return
+		return nil
 	}
 	if path[0] == '@' {
 		path = "\x00" + path[1:]
 	}
 	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
 	if err != nil {
-		return
+		return err
 	}
 	defer conn.Close()
-	conn.Write([]byte(state))
+	if err := conn.SetWriteDeadline(time.Now().Add(notifyTimeout)); err != nil {
+		return err
+	}
+	_, err = conn.Write([]byte(state))
+	return err
 }

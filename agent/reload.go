@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -8,28 +9,37 @@ import (
 	"lictor/internal/foundation/logging"
 )
 
+// maxHungReads limits the abandoned reads of the same files. It is above one, because a read may hang for good although its file
+// has been replaced or its mount detached.
+const maxHungReads = 8
+
 // Reload rereads the configuration and applies the reloadable settings. An invalid configuration changes nothing.
-func (a *Agent) Reload() error {
-	_, err := a.reloadConfig()
+func (a *Agent) Reload() error { return a.ReloadContext(a.ctx) }
+
+// ReloadContext is Reload with a context, which ends only the wait for files and for another reload.
+func (a *Agent) ReloadContext(ctx context.Context) error {
+	_, err := a.reloadConfig(ctx)
 	return err
 }
 
-// reloadConfig is Reload, and also returns the changed keys that only a restart applies.
-func (a *Agent) reloadConfig() (needRestart []string, err error) {
-	a.reload.Lock()
+// reloadConfig is ReloadContext, and also returns the changed keys that only a restart applies.
+func (a *Agent) reloadConfig(ctx context.Context) (needRestart []string, err error) {
+	if err := a.reload.Lock(ctx); err != nil {
+		return nil, err
+	}
 	defer a.reload.Unlock()
-	needRestart, err = a.applyReload()
-	if err != nil {
+	needRestart, err = a.applyReload(ctx)
+	if err != nil && ctx.Err() == nil {
 		a.Log.Error("failed to reload configuration", "error", err)
 	}
 	return needRestart, err
 }
 
 // applyReload performs a reload. reloadConfig serializes calls and logs errors.
-func (a *Agent) applyReload() (needRestart []string, err error) {
+func (a *Agent) applyReload(ctx context.Context) (needRestart []string, err error) {
 	a.readiness.notifyReload("RELOADING=1")
 	defer a.readiness.notifyReload("READY=1")
-	loaded, err := a.load()
+	loaded, err := a.loadInTime(ctx)
 	if err != nil {
 		var problems config.Problems
 		if errors.As(err, &problems) {
@@ -53,15 +63,19 @@ func (a *Agent) applyReload() (needRestart []string, err error) {
 	if err := a.local.ValidateReload(definitionsOf(fresh)); err != nil {
 		return nil, fmt.Errorf("reload services and checks: %w", err)
 	}
-	keys, err := a.keyRotator().newKeys(fresh)
+	keys, err := a.keyRotator().newKeys(ctx, fresh)
 	if err != nil {
 		return nil, err
 	}
-	if err := a.audit.sinks.Reload(auditSinks(fresh)); err != nil { // before there are requests to audit
+	certs, err := a.transport.readCerts(ctx, certsConfig(fresh))
+	if err != nil {
+		return nil, fmt.Errorf("certificates: %w", err)
+	}
+	if err := a.audit.reloadSinks(ctx, fresh); err != nil { // before there are requests to audit
 		return nil, err
 	}
 	before := a.transport.tlsRequirements()
-	if err := a.transport.certs.Load(certsConfig(fresh)); err != nil {
+	if err := a.transport.certs.Install(certs); err != nil {
 		a.restoreAuditSinks()
 		return nil, fmt.Errorf("certificates: %w", err)
 	}
@@ -100,7 +114,7 @@ func (a *Agent) applyReload() (needRestart []string, err error) {
 
 // restoreAuditSinks returns to the audit sinks of the current configuration after a failed reload.
 func (a *Agent) restoreAuditSinks() {
-	if err := a.audit.sinks.Reload(auditSinks(a.current.Load())); err != nil {
+	if err := a.audit.reloadSinks(a.ctx, a.current.Load()); err != nil {
 		a.Log.Error("failed to restore the previous audit sinks", "error", err)
 	}
 }

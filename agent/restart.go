@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"lictor/agent/config"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
@@ -20,6 +22,9 @@ const (
 	restartStopTimeout = 1500 * time.Millisecond
 )
 
+// restartCheckTimeout limits Config.CheckRestart. It leaves the installed binary the time that package reexec gives it.
+const restartCheckTimeout = 40 * time.Second
+
 var (
 	errRestarting = errors.New("the agent is restarting")
 	errLeaving    = errors.New("the agent is leaving the cluster")
@@ -29,6 +34,7 @@ var (
 type restartState struct {
 	loaded    *config.Loaded // at startup; the new agent has the same sources
 	checking  sync.Mutex     // held while a request is validated
+	validator abandon.Runner // runs one Config.CheckRestart at a time
 	accepted  chan struct{}  // closed when a request has passed
 	closeHTTP func()         // set by startHTTP
 }
@@ -59,7 +65,8 @@ func (p process) acceptRestart(ctx context.Context) error {
 		return errors.New("another restart is in progress")
 	}
 	defer p.restart.checking.Unlock()
-	if err := p.CheckRestart(ctx, p.restart.loaded, p.handoff()); err != nil {
+	handoff := p.handoff()
+	if err := p.restart.validator.Run(p.ctx, p.sourcesStep("validate"), func() error { return p.CheckRestart(ctx, p.restart.loaded, handoff) }); err != nil {
 		return err
 	}
 	if err := p.checkStartup(); err != nil {
@@ -77,9 +84,14 @@ func (p process) acceptRestart(ctx context.Context) error {
 
 // checkStartup looks for causes of a failed start that "lictor validate" does not report.
 func (p process) checkStartup() error {
-	p.reload.Lock()
+	if err := p.reload.Lock(p.ctx); err != nil {
+		return err
+	}
 	defer p.reload.Unlock()
-	loaded, err := p.load()
+	loaded, err := p.loadInTime(p.ctx)
+	if abandon.Hung(err) || p.ctx.Err() != nil {
+		return cmp.Or(err, p.ctx.Err())
+	}
 	if err != nil {
 		p.Log.Info("only the installed binary can load the configuration; skipping the remaining restart checks", "error", err)
 		return nil
@@ -88,10 +100,7 @@ func (p process) checkStartup() error {
 		return fmt.Errorf("the agent would wait at startup: %s", reason)
 	}
 	old, next := p.Cfg, loaded.Config
-	if _, err := p.keyRotator().newKeys(next); err != nil && next.DataDir() == old.DataDir() {
-		return err
-	}
-	if err := checkEnrolled(next); err != nil {
+	if _, err := p.keyRotator().newKeys(p.ctx, next); err != nil && (next.DataDir() == old.DataDir() || abandon.Hung(err)) {
 		return err
 	}
 	if err := p.tryResources(next); err != nil {

@@ -24,8 +24,14 @@ import (
 // tryResources fails if a restarted agent could not open one of its paths or addresses. It creates directories and log files in the
 // order of a start, because a later path may be inside an earlier one.
 func (p process) tryResources(next *config.Config) error {
-	for _, try := range []func(*config.Config) error{tryLog, p.tryDataDir, tryPIDFile, tryAuditSinks, p.tryAddresses} {
-		if err := try(next); err != nil {
+	for _, step := range []struct {
+		name string
+		try  func(*config.Config) error
+	}{
+		{"check the enrollment", checkEnrolled}, {"open the log", tryLog}, {"open data_dir", p.tryDataDir}, {"open pid_file", tryPIDFile},
+		{"open the audit sinks", tryAuditSinks}, {"bind the addresses", p.tryAddresses},
+	} {
+		if err := p.files.Run(p.ctx, step.name, func() error { return step.try(next) }); err != nil {
 			return err
 		}
 	}

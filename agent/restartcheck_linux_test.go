@@ -61,7 +61,7 @@ func TestRestartTriesAddressesAndPaths(t *testing.T) {
 		{`audit { enabled = true sink "a" { type = "file" path = "file/audit.json" rotate_duration = "1h" } }`, "audit.sink"},
 	} {
 		s.configure(running, c.hcl)
-		if _, err := s.load(); err != nil {
+		if _, err := s.load(""); err != nil {
 			t.Errorf("%s: %v", c.hcl, err)
 		}
 		if err := (process{s.Agent}).checkStartup(); (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {

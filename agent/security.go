@@ -15,6 +15,7 @@ import (
 	"lictor/catalog"
 	"lictor/httpapi"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/tlsconfig"
 )
 
@@ -92,7 +93,11 @@ func (p process) securityFindings(ctx context.Context, warnings bool) []httpapi.
 	c := p.current.Load()
 	all := []httpapi.SecurityFinding{}
 	for _, i := range securityChecks() {
-		if text := i.detect(p.Agent, c); text != "" {
+		text, err := abandon.Do(p.ctx, p.files, "check "+i.key, func() (string, error) { return i.detect(p.Agent, c), nil })
+		if err != nil {
+			text = "failed to " + err.Error()
+		}
+		if text != "" {
 			all = append(all, httpapi.SecurityFinding{Key: i.key, Text: text, Close: i.fix})
 		}
 	}

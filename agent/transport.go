@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"lictor/agent/config"
 	"lictor/agent/server"
 	"lictor/gossip"
 	"lictor/internal/enrollment"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
@@ -72,17 +74,21 @@ func (tr *transport) watchCerts() {
 	poll, expiry := time.NewTimer(tr.tick.Next(certPollInterval)), time.NewTicker(certExpiryInterval)
 	defer poll.Stop()
 	defer expiry.Stop()
+	var polls *abandon.Runner
+	var polled *config.Config
 	for {
 		select {
 		case <-poll.C:
 			poll.Reset(tr.tick.Next(certPollInterval))
-			changed, err := tr.certs.Refresh()
-			switch {
-			case err != nil:
-				tr.Log.Error("failed to reload TLS certificates; keeping the previous ones", "error", err)
-			case changed:
-				tr.Log.Info("reloaded TLS certificates")
-				tr.logCertProblems()
+			paths := tr.certs.Paths()
+			if len(paths) == 0 {
+				continue
+			}
+			if c := tr.current.Load(); c != polled { // a reload has read the files, so a poll that still hangs must not block the next
+				polls, polled = &abandon.Runner{Timeout: abandon.FileTimeout}, c
+			}
+			if err := polls.Run(tr.ctx, readStep(paths), tr.refreshCerts); errors.Is(err, abandon.ErrTimeout) {
+				tr.Log.Error("failed to check TLS certificates for changes; keeping the previous ones", "error", err)
 			}
 		case <-expiry.C:
 			tr.logCertProblems()
@@ -91,6 +97,27 @@ func (tr *transport) watchCerts() {
 		}
 	}
 }
+
+// refreshCerts reloads changed certificates and logs the outcome. It may finish after it was abandoned, so that a very slow mount
+// still delivers them.
+func (tr *transport) refreshCerts() error {
+	switch changed, err := tr.certs.Refresh(); {
+	case tr.ctx.Err() != nil:
+	case err != nil:
+		tr.Log.Error("failed to reload TLS certificates; keeping the previous ones", "error", err)
+	case changed:
+		tr.Log.Info("reloaded TLS certificates")
+		tr.logCertProblems()
+	}
+	return nil
+}
+
+// readCerts reads the TLS files for a reload.
+func (tr *transport) readCerts(ctx context.Context, c tlsconfig.Config) (*tlsconfig.Files, error) {
+	return abandon.Do(ctx, tr.files, readStep(c.Paths()), func() (*tlsconfig.Files, error) { return tlsconfig.Read(c), nil })
+}
+
+func readStep(paths []string) string { return "read " + strings.Join(paths, ", ") }
 
 // logCertProblems warns about certificates with less than a fifth of their lifetime left, about expiring CAs, and about a server
 // certificate without the server name.

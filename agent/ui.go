@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -10,12 +11,12 @@ import (
 )
 
 // uiHandler returns the web UI's handler and path, or nil and "" if the UI is disabled.
-func uiHandler(cfg *config.Config) (http.Handler, string) {
+func uiHandler(cfg *config.Config, log *slog.Logger) (http.Handler, string) {
 	base := uiPath(cfg)
 	if base == "" {
 		return nil, ""
 	}
-	return ui.Handler(ui.Config{Path: base, Dir: cfg.UI.Dir, Settings: ui.Settings{
+	return ui.Handler(ui.Config{Path: base, Dir: cfg.UI.Dir, Log: log, Settings: ui.Settings{
 		Datacenter:            cfg.Node.Datacenter,
 		PrimaryDatacenter:     cfg.Federate.Primary,
 		Node:                  cfg.Node.Name,

@@ -3,6 +3,7 @@
 package audit
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"slices"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+
+	"lictor/internal/foundation/abandon"
 )
 
 // Config configures a Log. Log is required.
@@ -26,6 +29,8 @@ type Config struct {
 type Log struct {
 	Config
 	current atomic.Pointer[sinkSet] // nil if there are no sinks
+
+	opens abandon.Runner // for new sinks
 
 	reloadMu sync.Mutex // serializes reloads and shutdown; taken before mu
 	mu       sync.Mutex // guards the fields below
@@ -43,12 +48,13 @@ func New(c Config) *Log {
 			*f = func() {}
 		}
 	}
-	return &Log{Config: c}
+	return &Log{Config: c, opens: abandon.Runner{Max: maxHungOpens}}
 }
 
 // Reload replaces the sinks; an empty list disables the log. A sink with the same destination as a current one keeps its queue.
 // Operations in flight still get their completion record, even if the log is disabled. If a sink cannot be opened, nothing changes.
-func (l *Log) Reload(configs []Sink) error {
+// ctx ends the wait for a sink to open.
+func (l *Log) Reload(ctx context.Context, configs []Sink) error {
 	l.reloadMu.Lock()
 	defer l.reloadMu.Unlock()
 	if len(configs) == 0 {
@@ -61,7 +67,7 @@ func (l *Log) Reload(configs []Sink) error {
 		}
 		return nil
 	}
-	next, err := l.open(configs)
+	next, err := l.open(ctx, configs)
 	if err != nil {
 		return err
 	}
@@ -207,21 +213,21 @@ func (s *sinkSet) acquire() bool {
 }
 
 // open opens the configured sinks, reusing those that are already open. The caller holds reloadMu.
-func (l *Log) open(configs []Sink) (*sinkSet, error) {
+func (l *Log) open(ctx context.Context, configs []Sink) (*sinkSet, error) {
 	old := l.current.Load()
 	next := &sinkSet{}
 	var opened []*sink
 	for _, w := range configs {
 		if old != nil {
 			if i := slices.IndexFunc(old.all, func(s *sink) bool { return s.destination == w.destination() }); i >= 0 {
-				if err := old.all[i].reopen(w); err != nil {
+				if err := old.all[i].reopen(ctx, w); err != nil {
 					return nil, errors.Join(err, closeAll(opened))
 				}
 				next.all = append(next.all, old.all[i])
 				continue
 			}
 		}
-		s, err := l.openSink(w)
+		s, err := l.openSink(ctx, w)
 		if err != nil {
 			return nil, errors.Join(err, closeAll(opened))
 		}
@@ -249,10 +255,13 @@ func (l *Log) replace(next *sinkSet) error {
 	return closeAll(unused)
 }
 
+// closeAll closes the sinks in parallel, so that the waits for blocked ones do not add up.
 func closeAll(all []*sink) error {
-	var errs []error
-	for _, s := range all {
-		errs = append(errs, s.close())
+	errs := make([]error, len(all))
+	var closers sync.WaitGroup
+	for i, s := range all {
+		closers.Go(func() { errs[i] = s.close() })
 	}
+	closers.Wait()
 	return errors.Join(errs...)
 }

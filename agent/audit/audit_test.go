@@ -51,7 +51,7 @@ func TestNoRecordIsLostByReloads(t *testing.T) {
 	var paths []string
 	for i := range 3 {
 		paths = append(paths, filepath.Join(dir, fmt.Sprintf("%d.json", i)))
-		if err := l.Reload([]Sink{file(paths[i])}); err != nil {
+		if err := l.Reload(t.Context(), []Sink{file(paths[i])}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -72,7 +72,7 @@ func TestNoRecordIsLostByReloads(t *testing.T) {
 		if i%7 == 3 {
 			sinks = nil
 		}
-		if err := l.Reload(sinks); err != nil {
+		if err := l.Reload(t.Context(), sinks); err != nil {
 			t.Error(err)
 		}
 	}
@@ -99,7 +99,7 @@ func TestSinkThatFails(t *testing.T) {
 	var text bytes.Buffer
 	var lost, written atomic.Int64
 	l := New(Config{Log: slog.New(slog.NewTextHandler(&text, nil)), Lost: func() { lost.Add(1) }, Written: func() { written.Add(1) }})
-	if err := l.Reload([]Sink{file("/dev/full")}); err != nil {
+	if err := l.Reload(t.Context(), []Sink{file("/dev/full")}); err != nil {
 		t.Fatal(err)
 	}
 	for range 10 {
@@ -116,7 +116,7 @@ func TestRotation(t *testing.T) {
 	l := New(Config{Log: slog.New(slog.DiscardHandler)})
 	s := file(filepath.Join(dir, "audit.json"))
 	s.File.MaxBytes, s.File.MaxFiles = 2000, 2
-	if err := l.Reload([]Sink{s}); err != nil {
+	if err := l.Reload(t.Context(), []Sink{s}); err != nil {
 		t.Fatal(err)
 	}
 	for range 200 {
@@ -140,13 +140,13 @@ func TestRotation(t *testing.T) {
 func TestSinkThatCannotBeOpened(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.json")
 	l := New(Config{Log: slog.New(slog.DiscardHandler)})
-	if err := l.Reload([]Sink{file(path)}); err != nil {
+	if err := l.Reload(t.Context(), []Sink{file(path)}); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.Reload([]Sink{file(path + ".new"), file(path + "/below")}); err == nil || !strings.Contains(err.Error(), `audit.sink "test"`) {
+	if err := l.Reload(t.Context(), []Sink{file(path + ".new"), file(path + "/below")}); err == nil || !strings.Contains(err.Error(), `audit.sink "test"`) {
 		t.Errorf("%v", err)
 	}
-	if err := l.Reload([]Sink{file(path), {Name: "sys", Type: SyslogSink, Facility: "LOCAL9"}}); err == nil || !strings.HasPrefix(err.Error(), `audit.sink "sys": unknown syslog facility "LOCAL9"`) {
+	if err := l.Reload(t.Context(), []Sink{file(path), {Name: "sys", Type: SyslogSink, Facility: "LOCAL9"}}); err == nil || !strings.HasPrefix(err.Error(), `audit.sink "sys": unknown syslog facility "LOCAL9"`) {
 		t.Errorf("%v", err)
 	}
 	l.Record(HTTP, nil, Request{}, Response{})
@@ -277,7 +277,7 @@ func TestReloadOfBlockedSinkDelayIsBounded(t *testing.T) {
 					})
 				}
 				time.Sleep(maxWait / 2)
-				_ = l.Reload(wanted) // fails because records are still unwritten
+				_ = l.Reload(t.Context(), wanted) // fails because records are still unwritten
 				all.Wait()
 				close(h)
 				if err := l.Stop(); err != nil {

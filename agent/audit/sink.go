@@ -1,13 +1,16 @@
 package audit
 
 import (
+	"context"
 	"fmt"
 	"io/fs"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/retry"
 )
 
 // The types of sinks.
@@ -39,6 +42,8 @@ const (
 	maxWait = time.Second
 	// drainTimeout is how long closing or reopening a sink waits for its queue.
 	drainTimeout = 5 * time.Second
+	// maxHungOpens limits the abandoned attempts to open one sink.
+	maxHungOpens = 8
 )
 
 // A lineWriter is an open file or syslog connection.
@@ -50,8 +55,33 @@ type lineWriter interface {
 // An entry is a queued line or a request to reopen the sink.
 type entry struct {
 	line   []byte
-	change *Sink
-	done   chan error // receives the result of change
+	change *change
+}
+
+// A change is a request to reopen a sink. It is applied only if the requester receives the result.
+type change struct {
+	Sink
+	done      chan error      // unbuffered
+	abandoned <-chan struct{} // closed when the requester has stopped waiting
+}
+
+// apply returns the writer to use instead of w.
+func (c *change) apply(w lineWriter) lineWriter {
+	if retry.Closed(c.abandoned) {
+		return w
+	}
+	next, err := open(c.Sink)
+	keep, discard := next, w // the old writer has nothing left to write
+	select {
+	case c.done <- err:
+	case <-c.abandoned:
+		keep, discard = w, next
+	}
+	if err != nil {
+		return w
+	}
+	_ = discard.Close()
+	return keep
 }
 
 // A sink queues lines for one goroutine, which writes them until close is called. Senders wait briefly for a full queue, so that a
@@ -69,8 +99,8 @@ type sink struct {
 	err         error // result of Close; set before done is closed
 }
 
-func (l *Log) openSink(c Sink) (*sink, error) {
-	w, err := open(c)
+func (l *Log) openSink(ctx context.Context, c Sink) (*sink, error) {
+	w, err := abandon.Do(ctx, &l.opens, fmt.Sprintf("audit.sink %q: open %s", c.Name, c.destination()), func() (lineWriter, error) { return open(c) })
 	if err != nil {
 		return nil, err
 	}
@@ -108,12 +138,7 @@ func (s *sink) run(w lineWriter) {
 	var failed int64 // consecutive failed writes
 	for e := range s.queue {
 		if e.change != nil {
-			next, err := open(*e.change)
-			if err == nil {
-				_ = w.Close() // the old writer has nothing left to write
-				w = next
-			}
-			e.done <- err
+			w = e.change.apply(w)
 			continue
 		}
 		err := w.Write(e.line)
@@ -173,20 +198,20 @@ func (s *sink) enqueueBlocking(line []byte, budget *waitBudget) bool {
 	return false
 }
 
-// reopen applies new settings. If opening fails, the sink keeps its old ones.
-func (s *sink) reopen(c Sink) error {
-	e := entry{change: &c, done: make(chan error, 1)}
-	timer := time.NewTimer(drainTimeout)
-	defer timer.Stop()
+// reopen applies new settings. If opening fails or takes too long, the sink keeps its old ones.
+func (s *sink) reopen(ctx context.Context, c Sink) error {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	request := &change{c, make(chan error), ctx.Done()}
 	select {
-	case s.queue <- e:
-	case <-timer.C:
+	case s.queue <- entry{change: request}:
+	case <-ctx.Done():
 		return fmt.Errorf("audit.sink %q: write is blocked", c.Name)
 	}
 	select {
-	case err := <-e.done:
+	case err := <-request.done:
 		return err
-	case <-timer.C:
+	case <-ctx.Done():
 		return fmt.Errorf("audit.sink %q: write is blocked", c.Name)
 	}
 }

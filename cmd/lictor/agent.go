@@ -142,23 +142,52 @@ func serve(c *cli.Console, a *agent.Agent, binary *reexec.Binary) error {
 	dumps := make(chan os.Signal, 1)
 	cli.NotifyMetricsDump(dumps)
 	defer signal.Stop(dumps)
+	reloads, stopReloads := startReloader(a)
 	for {
 		select {
 		case <-dumps:
 			_ = a.DumpMetrics(c.Err) // Writes to c.Err do not fail.
 		case s := <-c.Signals:
-			if s == syscall.SIGHUP {
-				a.ReloadNow()
-				continue
+			if s != syscall.SIGHUP {
+				stopReloads()
+				return end(c, a, a.LeavesOn(s))
 			}
-			return end(c, a, a.LeavesOn(s))
+			select {
+			case reloads <- struct{}{}:
+			default: // The queued reload has yet to read the files.
+			}
 		case <-a.Restarting():
+			stopReloads()
 			return restart(c, a, binary)
 		case <-a.Left():
+			stopReloads()
 			return a.Stop()
 		case err := <-a.Failed():
+			stopReloads()
 			return errors.Join(err, a.Stop())
 		}
+	}
+}
+
+// startReloader reloads the agent for each request, so that a hung file delays no signal. stop cancels a reload that is still
+// reading files, and waits for one that is being applied.
+func startReloader(a *agent.Agent) (requests chan<- struct{}, stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	queued, done := make(chan struct{}, 1), make(chan struct{})
+	go func() {
+		defer close(done)
+		for {
+			select {
+			case <-queued:
+				_ = a.ReloadContext(ctx) // The agent logs the error.
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return queued, func() {
+		cancel()
+		<-done
 	}
 }
 

@@ -1,52 +1,75 @@
 package ui
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"log/slog"
 	"net/http"
 	"os"
 	"path"
 	"strings"
 	"time"
+
+	"lictor/internal/foundation/abandon"
 )
 
 // index is served for every path that is not a file.
 const index = "index.html"
+
+// maxOpens limits the threads that a hung mount can hold.
+const maxOpens = 32
 
 // noModTime makes http.ServeContent omit Last-Modified, so that only the ETag validates a cached file.
 func noModTime() time.Time { return time.Time{} }
 
 // directoryHandler serves the files in dir, and its index for any other path. It lists no directories, and neither ".." nor a
 // symbolic link can escape dir.
-func directoryHandler(dir string) http.Handler {
+func directoryHandler(dir string, log *slog.Logger) http.Handler {
+	opens := &abandon.Runner{Timeout: abandon.FileTimeout, Max: maxOpens}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		root, err := os.OpenRoot(dir)
-		if err != nil {
-			writeText(w, http.StatusNotFound, errMissing)
-			return
-		}
-		defer root.Close()
 		name := strings.TrimPrefix(path.Clean("/"+r.URL.Path), "/")
-		if serveFile(w, r, root, name) || serveFile(w, r, root, index) {
-			return
+		f, err := abandon.Do(context.WithoutCancel(r.Context()), opens, "read "+dir, func() (*openFile, error) { return openFirst(dir, name, index) })
+		if errors.Is(err, abandon.ErrTimeout) && log != nil {
+			log.Error("failed to serve ui_config.dir", "error", err)
 		}
-		writeText(w, http.StatusNotFound, errMissing)
+		switch {
+		case abandon.Hung(err):
+			writeText(w, http.StatusServiceUnavailable, errHung)
+		case err != nil:
+			writeText(w, http.StatusNotFound, errMissing)
+		default:
+			defer f.Close()
+			setFileHeaders(w, f.name, fmt.Sprintf(`"%x-%x"`, f.info.ModTime().UnixNano(), f.info.Size()))
+			http.ServeContent(w, r, f.name, noModTime(), f.File)
+		}
 	})
 }
 
-// serveFile serves a regular file under root, and reports whether it could be opened.
-func serveFile(w http.ResponseWriter, r *http.Request, root *os.Root, name string) bool {
-	info, err := root.Stat(name)
-	if err != nil || !info.Mode().IsRegular() { // opening a named pipe would block
-		return false
-	}
-	f, err := root.Open(name)
+type openFile struct {
+	*os.File
+	name string
+	info fs.FileInfo
+}
+
+// openFirst opens the first name that is a readable regular file under dir.
+func openFirst(dir string, names ...string) (*openFile, error) {
+	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return false
+		return nil, err
 	}
-	defer f.Close()
-	setFileHeaders(w, name, fmt.Sprintf(`"%x-%x"`, info.ModTime().UnixNano(), info.Size()))
-	http.ServeContent(w, r, name, noModTime(), f)
-	return true
+	defer root.Close()
+	for _, name := range names {
+		info, err := root.Stat(name)
+		if err != nil || !info.Mode().IsRegular() { // opening a named pipe would block
+			continue
+		}
+		if f, err := root.Open(name); err == nil {
+			return &openFile{f, name, info}, nil
+		}
+	}
+	return nil, fs.ErrNotExist
 }
 
 // contentType returns the media type for a file name. Unlike package mime, it does not depend on the host.

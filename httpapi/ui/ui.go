@@ -4,6 +4,7 @@ package ui
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"path"
 	"strings"
@@ -11,8 +12,9 @@ import (
 
 // Config configures Handler.
 type Config struct {
-	Path string // URL path prefix; "" means /ui/
-	Dir  string // directory of a custom UI; "" serves the built-in one
+	Path string       // URL path prefix; "" means /ui/
+	Dir  string       // directory of a custom UI; "" serves the built-in one
+	Log  *slog.Logger // is told when Dir does not respond; may be nil
 
 	Settings Settings
 }
@@ -29,6 +31,7 @@ const directoryCSP = "frame-ancestors 'none'"
 const (
 	errMethod  = "method %s not allowed\n"
 	errMissing = "page not found\n"
+	errHung    = "the directory of the UI does not respond\n"
 )
 
 // Handler serves GET and HEAD requests for the UI, and expects the full request path. Paths under Config.Path that are not files
@@ -38,7 +41,7 @@ func Handler(c Config) http.Handler {
 	base := Base(c.Path)
 	var files http.Handler
 	if c.Dir != "" {
-		files = withSecurityHeaders(directoryCSP, directoryHandler(c.Dir))
+		files = withSecurityHeaders(directoryCSP, directoryHandler(c.Dir, c.Log))
 	} else {
 		files = withSecurityHeaders(embeddedCSP, embeddedHandler(base, c.Settings))
 	}

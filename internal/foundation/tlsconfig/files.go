@@ -207,6 +207,17 @@ func ParseCipherSuites(names string) ([]uint16, error) {
 	return ids, nil
 }
 
+// Paths returns the distinct files and directories that c names.
+func (c *Config) Paths() []string {
+	var all []string
+	for i := range c.Protocols {
+		s := &c.Protocols[i]
+		all = append(all, s.CAFile, s.CAPath, s.CertFile, s.KeyFile)
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(path string) bool { return path == "" })
+}
+
 // files returns all configured paths, including the files under each ca_path.
 func (c *Config) files() []string {
 	var all []string

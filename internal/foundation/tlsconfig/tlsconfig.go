@@ -50,9 +50,9 @@ type Config struct {
 
 // A Store holds the current certificates and TLS settings. It is safe for concurrent use.
 type Store struct {
-	mu      sync.Mutex // serializes updates
+	mu      sync.Mutex // serializes updates; never held while files are read
 	current atomic.Pointer[state]
-	watched fileStats // guarded by mu
+	watched *Files // of the last attempt; guarded by mu
 }
 
 // A state is an immutable snapshot of a Store.
@@ -86,23 +86,43 @@ func Open(c Config) (*Store, error) {
 }
 
 // Load replaces the configuration and reloads all files. On error the previous certificates and settings stay in use.
-func (s *Store) Load(c Config) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.load(c)
+func (s *Store) Load(c Config) error { return s.Install(Read(c)) }
+
+// Files is a configuration with the content of its files.
+type Files struct {
+	config   Config
+	stats    fileStats
+	settings [numProtocols]*loadedSettings
+	errs     [numProtocols]error
 }
 
-// load implements Load. The caller must hold mu.
-func (s *Store) load(c Config) error {
-	next := &state{Config: c}
-	s.watched = statFiles(c.files()) // before reading, so that Refresh detects a concurrent change
-	if prev := s.current.Load(); prev != nil {
+// Read reads the files of c, which can take any time on a hung mount. Install reports the errors.
+func Read(c Config) *Files {
+	f := &Files{config: c, stats: statFiles(c.files())} // before reading, so that Refresh detects a concurrent change
+	for p := range numProtocols {
+		f.settings[p], f.errs[p] = loadSettings(&c.Protocols[p])
+	}
+	return f
+}
+
+// Install is Load for files that have been read. It does not use the file system.
+func (s *Store) Install(f *Files) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.install(f)
+}
+
+// install implements Install. The caller must hold mu.
+func (s *Store) install(f *Files) error {
+	next, prev := &state{Config: f.config}, s.current.Load()
+	s.watched = f
+	if prev != nil {
 		next.autoCert, next.meshCA, next.enrolled, next.refused = prev.autoCert, prev.meshCA, prev.enrolled, prev.refused
 	}
 	var errs []error
-	for p := range numProtocols {
-		m, err := loadSettings(&c.Protocols[p])
-		if prev := s.current.Load(); err == nil && prev != nil {
+	for p, m := range f.settings {
+		err := f.errs[p]
+		if err == nil && prev != nil {
 			err = m.checkReplaces(prev.byProtocol[p].pair)
 		}
 		if err != nil {
@@ -119,16 +139,26 @@ func (s *Store) load(c Config) error {
 	return nil
 }
 
-// Refresh reloads the files if any changed since the last attempt, and reports whether one did.
+// Refresh reloads the files if any changed since the last attempt, and reports whether one did. It delays no other method, and
+// discards what it has read if other files were installed meanwhile.
 func (s *Store) Refresh() (changed bool, err error) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	c := s.current.Load().Config
-	if statFiles(c.files()).equal(s.watched) {
+	c, watched := s.current.Load().Config, s.watched
+	s.mu.Unlock()
+	if statFiles(c.files()).equal(watched.stats) {
 		return false, nil
 	}
-	return true, s.load(c)
+	f := Read(c)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.watched != watched {
+		return false, nil
+	}
+	return true, s.install(f)
 }
+
+// Paths returns the distinct files and directories that the current configuration names.
+func (s *Store) Paths() []string { return s.current.Load().Paths() }
 
 // SetAutoCert installs a certificate issued by the servers.
 func (s *Store) SetAutoCert(g *AutoCert) { s.update(func(next *state) { next.autoCert = g }) }
