@@ -96,10 +96,20 @@ func (f *logFile) write(_ slog.Level, line []byte) (int, error) {
 			f.report(slog.LevelWarn, "the log file's directory was removed; created it again")
 		}
 	}
-	if err != nil && !r.special {
-		_ = r.close() // the next write opens it again, as a stale NFS handle requires
+	if err != nil && r.isStale() {
+		_ = r.close() // the next write opens it again
 	}
 	return n, err
+}
+
+// isStale reports whether the open file has become invalid, as an NFS handle can. A file on a full disk must stay open: opening
+// it again would reset its age, and so postpone the rotation that deletes old files.
+func (r *rotatingFile) isStale() bool {
+	if r.file == nil || r.special {
+		return false
+	}
+	_, err := r.file.Stat()
+	return err != nil
 }
 
 func (f *logFile) Close() error {
