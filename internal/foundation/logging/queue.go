@@ -190,8 +190,8 @@ func (q *queue) close() {
 	}
 }
 
-// drain waits until the queue is empty, and reports whether that happened before the deadline. After a timeout, later calls
-// do not wait again until the destination has caught up. The error is that of closing the destination.
+// drain waits for the lines that are queued now and, after close, for the destination to close. It reports whether that happened
+// before the deadline. After a timeout, later calls do not wait again until the destination has caught up. The error is that of closing it.
 func (q *queue) drain(deadline time.Time) (bool, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -201,9 +201,11 @@ func (q *queue) drain(deadline time.Time) (bool, error) {
 		q.changed.Broadcast()
 	})
 	defer timer.Stop()
-	for q.running && !q.abandoned && time.Now().Before(deadline) {
+	last := q.added
+	busy := func() bool { return q.running && (q.closed || q.done < last) }
+	for busy() && !q.abandoned && time.Now().Before(deadline) {
 		q.changed.Wait()
 	}
-	q.abandoned = q.running
-	return !q.running, q.closeErr
+	q.abandoned = busy()
+	return !q.abandoned, q.closeErr
 }

@@ -183,6 +183,34 @@ func TestCloseWaitsForAnOutputThatRecovers(t *testing.T) {
 	})
 }
 
+// A slowWriter calls a function during each write.
+type slowWriter func()
+
+func (w slowWriter) Write(text []byte) (int, error) {
+	w()
+	return len(text), nil
+}
+
+func TestFlushDoesNotWaitForLaterLines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const delay = 10 * time.Millisecond
+		var l *Logger
+		end := time.Now().Add(2 * drainTimeout)
+		l, err := New(Config{AsyncOutput: true, Output: slowWriter(func() {
+			time.Sleep(delay)
+			if time.Now().Before(end) {
+				l.Slog().Info("later") // the queue is never empty
+			}
+		})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.Slog().Info("first")
+		wantDuration(t, delay, l.Flush)
+		time.Sleep(time.Until(end) + delay)
+	})
+}
+
 func TestHungOutputsAreDrainedOnce(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		withPipes(t, func(t *testing.T, l *Logger, stdout, file pipe) {
