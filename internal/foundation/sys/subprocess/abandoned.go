@@ -54,8 +54,8 @@ const (
 	maxBlockedThreads = 2000
 )
 
-// A Throttle slows a repeated command down while its last three abandoned runs have not ended. It does not stop the command, because
-// those runs may outlast the fault. The zero value is ready to use, and it is safe for concurrent use.
+// A Throttle slows a repeated command down while its last three runs are abandoned and have not ended. It does not stop the command,
+// because those runs may outlast the fault. The zero value is ready to use, and it is safe for concurrent use.
 type Throttle struct {
 	mu    sync.Mutex        // guards the fields below
 	runs  []*AbandonedError // at most maxAbandoned, oldest first
@@ -70,8 +70,10 @@ func (t *Throttle) Record(err error) error {
 	run, abandoned := errors.AsType[*AbandonedError](err)
 	if abandoned {
 		t.runs = append(t.runs[max(0, len(t.runs)+1-maxAbandoned):], run)
+	} else {
+		t.runs = nil // otherwise hangs that are weeks apart would add up to a pause
 	}
-	if !abandoned || len(t.runs) < maxAbandoned {
+	if len(t.runs) < maxAbandoned {
 		t.pause = 0
 		return nil
 	}
