@@ -13,7 +13,9 @@ import (
 const LookupTimeout = 15 * time.Second
 
 const (
-	// slowLookup is how long a dial waits for a lookup if it has an earlier result.
+	// maxPatience limits how long a dial waits for a lookup if it has an earlier result.
+	maxPatience = 2 * time.Second
+	// slowLookup is that wait if the earlier lookup took longer than the dial can afford.
 	slowLookup = 250 * time.Millisecond
 	// maxResultAge is how long such a result may be used. It exceeds the callers' delays between two attempts.
 	maxResultAge = 2 * time.Minute
@@ -29,10 +31,11 @@ type hostCache struct {
 
 // A hostLookup is one lookup. Its goroutine ends within LookupTimeout, and nothing waits for that at a stop.
 type hostLookup struct {
-	started   time.Time
-	earlier   []netip.Addr // of the lookup before; nil if that failed
-	earlierAt time.Time
-	done      chan struct{}
+	started     time.Time
+	earlier     []netip.Addr // of the lookup before; nil if that failed
+	earlierAt   time.Time
+	earlierTook time.Duration
+	done        chan struct{}
 
 	// hostCache.mu guards the fields below, which are final once done is closed.
 	addrs []netip.Addr
@@ -45,7 +48,7 @@ func (c *hostCache) lookup(ctx context.Context, host string) ([]netip.Addr, erro
 	l := c.start(host)
 	var slow <-chan time.Time
 	if l.earlier != nil && time.Since(l.earlierAt) < maxResultAge {
-		slow = time.After(slowLookup - time.Since(l.started))
+		slow = time.After(l.patience(ctx) - time.Since(l.started))
 	}
 	select {
 	case <-l.done:
@@ -58,6 +61,19 @@ func (c *hostCache) lookup(ctx context.Context, host string) ([]netip.Addr, erro
 	}
 }
 
+// patience returns how long the lookup may take before a dial uses the earlier result, which is wrong if the host has moved. It
+// leaves half of the dial's time for connecting.
+func (l *hostLookup) patience(ctx context.Context) time.Duration {
+	wait := maxPatience
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
+	if l.earlierTook > wait {
+		return min(wait, slowLookup)
+	}
+	return wait
+}
+
 // start returns the host's lookup in flight, or starts one.
 func (c *hostCache) start(host string) *hostLookup {
 	c.mu.Lock()
@@ -68,7 +84,7 @@ func (c *hostCache) start(host string) *hostLookup {
 	}
 	l := &hostLookup{started: time.Now(), done: make(chan struct{})}
 	if last != nil {
-		l.earlier, l.earlierAt = last.addrs, last.ended
+		l.earlier, l.earlierAt, l.earlierTook = last.addrs, last.ended, last.ended.Sub(last.started)
 	} else if c.latest == nil || len(c.latest) >= maxHosts {
 		c.latest = map[string]*hostLookup{}
 	}

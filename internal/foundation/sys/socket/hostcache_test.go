@@ -47,6 +47,7 @@ func TestDialUsesLookupThatOutlivedEarlierDial(t *testing.T) {
 		t.Fatalf("dial during the first lookup: %v", err)
 	}
 	finish()
+	d.hosts.latest[host].started = time.Now().Add(-5 * time.Second) // as with a dead name server
 	if err := dial(time.Minute); err != nil {
 		t.Fatalf("dial during the second lookup: %v", err)
 	}
@@ -59,6 +60,34 @@ func TestDialUsesLookupThatOutlivedEarlierDial(t *testing.T) {
 	close(*gate.Load())
 	if _, ok := errors.AsType[*net.DNSError](dial(time.Minute)); !ok {
 		t.Error("a failed lookup is not reported")
+	}
+}
+
+func TestEarlierResultReplacesOnlyLookupThatIsTooSlow(t *testing.T) {
+	const ms, second = time.Millisecond, time.Second
+	old, moved := []netip.Addr{netip.MustParseAddr("10.0.0.1")}, []netip.Addr{netip.MustParseAddr("10.0.0.2")}
+	for name, c := range map[string]struct {
+		earlierTook, takes, timeout, after time.Duration
+		want                               []netip.Addr
+	}{
+		"distant name server":     {400 * ms, 400 * ms, 2 * second, 400 * ms, moved},
+		"one slow lookup":         {ms, 1500 * ms, 5 * second, 1500 * ms, moved},
+		"name server dies":        {ms, 5 * second, 2 * second, second, old},
+		"the same, long timeout":  {ms, 5 * second, time.Minute, 2 * second, old},
+		"name server stays dead":  {5 * second, 5 * second, 5 * second, slowLookup, old},
+		"name server has revived": {5 * second, ms, 5 * second, ms, moved},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			l := &hostLookup{started: start, earlier: old, earlierAt: start, earlierTook: c.earlierTook, addrs: moved, done: make(chan struct{})}
+			defer time.AfterFunc(c.takes, func() { close(l.done) }).Stop()
+			ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
+			defer cancel()
+			cache := hostCache{latest: map[string]*hostLookup{"db": l}}
+			if got, err := cache.lookup(ctx, "db"); !slices.Equal(got, c.want) || time.Since(start) != c.after {
+				t.Errorf("%s: got %v, %v after %s", name, got, err, time.Since(start))
+			}
+		})
 	}
 }
 
