@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime/debug"
 	"sync"
 	"time"
 )
@@ -54,15 +55,16 @@ func Do[T any](ctx context.Context, r *Runner, name string, op func() (T, error)
 	var (
 		value     T
 		err       error
+		panicked  any
 		returned  = make(chan struct{})
 		abandoned = make(chan struct{})
 	)
 	go func() {
-		value, err = op()
+		value, panicked, err = call(op)
 		select {
 		case returned <- struct{}{}:
 		case <-abandoned:
-			if c, ok := any(value).(io.Closer); ok && err == nil {
+			if c, ok := any(value).(io.Closer); ok && err == nil && panicked == nil {
 				_ = c.Close() // it was never used
 			}
 			r.add(name, -1, -1)
@@ -71,12 +73,26 @@ func Do[T any](ctx context.Context, r *Runner, name string, op func() (T, error)
 	select {
 	case <-returned:
 		r.add(name, -1, 0)
+		if panicked != nil {
+			panic(panicked)
+		}
 		return value, err
 	case <-ctx.Done():
 		r.add(name, 0, 1)
 		close(abandoned)
 		return zero, fmt.Errorf("%s: %w", name, context.Cause(ctx))
 	}
+}
+
+// call returns a panic of op with its stack, so that it reaches a caller that recovers, such as an HTTP server.
+func call[T any](op func() (T, error)) (value T, panicked any, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			panicked = fmt.Sprintf("%v\n\n%s", p, debug.Stack())
+		}
+	}()
+	value, err = op()
+	return value, nil, err
 }
 
 // Run is Do for an operation without a result.

@@ -98,3 +98,16 @@ func TestContextEndsTheWait(t *testing.T) {
 		}
 	})
 }
+
+func TestPanicReachesTheCaller(t *testing.T) {
+	var r Runner
+	defer func() {
+		if recover() == nil {
+			t.Error("the caller did not panic")
+		}
+		if err := r.Run(t.Context(), "parse", func() error { return nil }); err != nil {
+			t.Errorf("the next operation failed: %v", err)
+		}
+	}()
+	_ = r.Run(t.Context(), "parse", func() error { panic("bad input") })
+}
