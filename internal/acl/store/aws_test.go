@@ -1,6 +1,8 @@
 package store
 
 import (
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -51,6 +53,26 @@ func TestLoginByAWS(t *testing.T) {
 	} {
 		if _, err := h.SetAuthMethod(t.Context(), h.root, methodChange("wrong", "aws-iam", wrong)); err == nil || !strings.Contains(err.Error(), wantErr) {
 			t.Errorf("%s: %v", wantErr, err)
+		}
+	}
+}
+
+func TestLoginReportsBrokenProvider(t *testing.T) {
+	a, h := fakeaws.Start(t), newFixture(t)
+	a.Principals["AKIAWEB"] = &fakeaws.Principal{Secret: "s", ARN: "arn:aws:iam::123456789012:user/web", UserID: "AIDAWEB"}
+	a.Override = func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+	h.method("aws", "aws-iam", map[string]any{"BoundIAMPrincipalARNs": []string{"arn:aws:iam::123456789012:user/web"}, "STSEndpoint": a.URL})
+	var reported []string
+	h.ProviderFailed = func(method string, _ error) { reported = append(reported, method) }
+	for secret, want := range map[string][]string{"s": {"aws"}, "wrong": nil} {
+		signer := awsiam.Signer{Keys: awsiam.Keys{ID: "AKIAWEB", Secret: secret}, STSEndpoint: a.URL}
+		bearer, err := signer.BearerToken(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		reported = nil
+		if _, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: "aws", BearerToken: bearer}); err == nil || !slices.Equal(reported, want) {
+			t.Errorf("secret %q: error %v, reported %v, want %v", secret, err, reported, want)
 		}
 	}
 }

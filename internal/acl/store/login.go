@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -55,6 +57,9 @@ func (s *Service) Login(ctx context.Context, _ acl.Authorizer, l *Login) (*Token
 	defer cancel()
 	p, err := v.Verify(bounded, l.BearerToken)
 	if err != nil {
+		if _, network := errors.AsType[net.Error](err); network && ctx.Err() == nil && s.ProviderFailed != nil {
+			s.ProviderFailed(m.Name, err)
+		}
 		return nil, reason.WithSubject(errorf("%s", err), reason.Other, SubjectBearerToken)
 	}
 	return s.issueToken(ctx, m, p, l.Meta)

@@ -112,6 +112,8 @@ type Service struct {
 	NoBootstrap, NoInitialBootstrap bool
 	// Keys caches the JWKS of auth methods.
 	Keys jwt.Keys
+	// ProviderFailed, if set, is called for each login that fails because the auth method's identity provider is unreachable or too slow.
+	ProviderFailed func(method string, err error)
 }
 
 // require checks that ACLs are enabled and that az has the access to the acl resource.
