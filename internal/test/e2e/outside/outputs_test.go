@@ -1,0 +1,113 @@
+//go:build e2e && linux
+
+package outside
+
+import (
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"lictor/internal/test/kit/testport"
+)
+
+// metricsWait is longer than the interval at which the agent sends metrics.
+const metricsWait = 12 * time.Second
+
+// noise makes the agent emit metrics, audit records and debug lines, enough to fill a socket or pipe within a few calls.
+func (h *host) noise() error { return h.requests(15) }
+
+func (h *host) requests(count int) error {
+	for range count {
+		if err := h.agent.Call("GET", "/v1/kv/unrelated", nil, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func statsite(h *host, f fault) work {
+	var received counter
+	addr := h.target(f, false, serveEach(func(c net.Conn) { _, _ = io.Copy(&received, c) }))
+	h.agent.Set(object{"telemetry": object{"statsite_address": addr}})
+	return advances(received.Load, metricsWait, h.noise)
+}
+
+func statsd(h *host, f fault) work {
+	addr := testport.Addr(h.t)
+	h.agent.Set(object{"telemetry": object{"statsd_address": addr}})
+	return advances(h.datagrams(f, "udp", addr, nil).Load, metricsWait, h.noise)
+}
+
+// privateDevices hides the host's /dev and /run, and with them its syslog socket. The row can then create its sockets there.
+func (h *host) privateDevices() {
+	dev := h.t.TempDir()
+	null := filepath.Join(dev, "null")
+	h.must(syscall.Mount("none", dev, "tmpfs", 0, ""))
+	h.t.Cleanup(func() { h.must(syscall.Unmount(dev, syscall.MNT_DETACH)) })
+	h.must(os.WriteFile(null, nil, 0o600))
+	h.must(syscall.Mount("/dev/null", null, "", syscall.MS_BIND, ""))
+	h.must(syscall.Mount(dev, "/dev", "", syscall.MS_BIND|syscall.MS_REC, ""))
+	h.must(syscall.Mount("none", "/run", "tmpfs", 0, ""))
+}
+
+// unixSocket receives datagrams at a path in /dev or /run.
+func (h *host) unixSocket(f fault, path string) *counter {
+	h.privateDevices()
+	return h.datagrams(f, "unixgram", path, nil)
+}
+
+func dogStatsD(h *host, f fault) work {
+	h.agent.Set(object{"telemetry": object{"dogstatsd_addr": "unix:///run/dogstatsd"}})
+	return advances(h.unixSocket(f, "/run/dogstatsd").Load, metricsWait, h.noise)
+}
+
+func notifySocket(h *host, f fault) work {
+	h.setenv("NOTIFY_SOCKET", "/run/notify")
+	return advances(h.unixSocket(f, "/run/notify").Load, time.Second, h.reload)
+}
+
+func syslog(h *host, f fault) work {
+	h.agent.Set(object{"enable_syslog": true, "log_level": "debug"})
+	return advances(h.unixSocket(f, "/dev/log").Load, deliveryWait, h.noise)
+}
+
+func (h *host) audit(sink object, received *counter) work {
+	sink["format"], sink["delivery_guarantee"] = "json", "best-effort"
+	h.agent.Set(object{"audit": object{"enabled": true, "sink": object{"sink": sink}}})
+	return advances(received.Load, deliveryWait, func() error { return h.requests(400) }) // the sink's queue holds thousands of records
+}
+
+func auditSyslog(h *host, f fault) work {
+	return h.audit(object{"type": "syslog"}, h.unixSocket(f, "/dev/log"))
+}
+
+func auditPipe(h *host, f fault) work {
+	received := new(counter)
+	return h.audit(object{"type": "file", "path": h.pipe(f, received)}, received)
+}
+
+// outputReader reads the agent's standard output and error from a pipe, and appends them to the agent's usual log.
+func outputReader(h *host, f fault) work {
+	log, err := os.OpenFile(h.agent.LogPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	h.must(err)
+	var received counter
+	h.agent.Set(object{"log_level": "debug"})
+	h.agent.Wrapper = []string{"sh", "-c", `exec "$@" >"$0" 2>&1`, h.pipe(f, io.MultiWriter(log, &received))}
+	return advances(received.Load, deliveryWait, h.noise)
+}
+
+// logFolder rotates the log every second, because a mount does not affect a file that is already open.
+func logFolder(h *host, f fault) work {
+	path, ownPath := h.folder(f, nil)
+	h.agent.Set(object{"log_file": path + "/agent.log", "log_rotate_duration": "1s", "log_level": "debug"})
+	var latest int64
+	return advances(func() int64 {
+		if info, err := os.Stat(ownPath + "/agent.log"); err == nil {
+			latest = info.ModTime().UnixNano()
+		}
+		return latest
+	}, deliveryWait, h.noise)
+}
