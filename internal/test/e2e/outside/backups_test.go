@@ -62,7 +62,6 @@ func s3Backups(h *host, f fault) work {
 // instanceMetadata gives backups their credentials. These expire at once, so that each request to S3 needs new ones.
 func instanceMetadata(h *host, f fault) work {
 	h.setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", h.web(f, "http", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Connection", "close")
 		fmt.Fprintf(w, `{"AccessKeyId": "id", "SecretAccessKey": "secret", "Token": "token", "Expiration": %q}`, time.Now().Format(time.RFC3339))
 	}))
 	return h.bucketBackups("", nil)

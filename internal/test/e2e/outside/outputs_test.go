@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -17,10 +18,8 @@ import (
 const metricsWait = 12 * time.Second
 
 // noise makes the agent emit metrics, audit records and debug lines, enough to fill a socket or pipe within a few calls.
-func (h *host) noise() error { return h.requests(15) }
-
-func (h *host) requests(count int) error {
-	for range count {
+func (h *host) noise() error {
+	for range 15 {
 		if err := h.agent.Call("GET", "/v1/kv/unrelated", nil, nil); err != nil {
 			return err
 		}
@@ -74,19 +73,29 @@ func syslog(h *host, f fault) work {
 	return advances(h.unixSocket(f, "/dev/log").Load, deliveryWait, h.noise)
 }
 
-func (h *host) audit(sink object, received *counter) work {
+// audit sends many requests while the sink is not read, because the agent notices that only when its queue of 4,096 records is full.
+func (h *host) audit(f fault, sink object, received *counter) work {
 	sink["format"], sink["delivery_guarantee"] = "json", "best-effort"
 	h.agent.Set(object{"audit": object{"enabled": true, "sink": object{"sink": sink}}})
-	return advances(received.Load, deliveryWait, func() error { return h.requests(400) }) // the sink's queue holds thousands of records
+	var blocked atomic.Bool
+	h.onFault(func() { blocked.Store(f == neverReads) }, func() { blocked.Store(false) })
+	return advances(received.Load, deliveryWait, func() error {
+		for i := 0; i < 70 && blocked.Load(); i++ {
+			if err := h.noise(); err != nil {
+				return err
+			}
+		}
+		return h.noise()
+	})
 }
 
 func auditSyslog(h *host, f fault) work {
-	return h.audit(object{"type": "syslog"}, h.unixSocket(f, "/dev/log"))
+	return h.audit(f, object{"type": "syslog"}, h.unixSocket(f, "/dev/log"))
 }
 
 func auditPipe(h *host, f fault) work {
 	received := new(counter)
-	return h.audit(object{"type": "file", "path": h.pipe(f, received)}, received)
+	return h.audit(f, object{"type": "file", "path": h.pipe(f, received)}, received)
 }
 
 // outputReader reads the agent's standard output and error from a pipe, and appends them to the agent's usual log.

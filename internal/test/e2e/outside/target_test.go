@@ -51,7 +51,7 @@ func (h *host) web(f fault, scheme string, handler http.HandlerFunc) string {
 func serveHTTP(handler http.HandlerFunc) func(net.Listener) {
 	return func(l net.Listener) {
 		server := &http.Server{Handler: handler, ErrorLog: log.New(io.Discard, "", 0), Protocols: new(http.Protocols)}
-		server.IdleTimeout = 5 * time.Second // so that the size of a connection pool does not change the baseline
+		server.SetKeepAlivesEnabled(false) // so that a pooled connection is not taken for a leak
 		server.Protocols.SetHTTP1(true)
 		server.Protocols.SetHTTP2(true)
 		server.Protocols.SetUnencryptedHTTP2(true)
