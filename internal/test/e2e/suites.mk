@@ -47,7 +47,7 @@ e2e-mesh: build $(call released,$(call releases_from,0.3.0)) ## send real traffi
 e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path
 	$(E2E) -timeout 20m ./internal/test/e2e/migration
 e2e-outside: build ## break everything around the agent, such as check targets, S3, Vault, folders, scripts and clients; RUN=TestQuick selects the gate's part; needs Linux and iproute2, and root and /dev/fuse for all tests
-	$(E2E) -parallel 24 -timeout 30m ./internal/test/e2e/outside
+	$(E2E) -parallel 32 -timeout 30m ./internal/test/e2e/outside
 e2e-production: build $(call released,$(call releases_from,0.4.0)) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
 	$(E2E) -timeout 30m -skip 'TestPrograms|TestDatacenters|TestEnvoy' ./internal/test/e2e/production
 e2e-programs: build ## run Nomad, Vault, Patroni, Traefik, Prometheus, Spring and py-consul against the production cluster; needs Linux, root and what .ci/programs and .ci/clients install
