@@ -238,6 +238,7 @@ func (h intentionHandler) match(w http.ResponseWriter, r *http.Request) (any, er
 		}
 	}
 	match.Names = catalog.ListOf(services...)
+	markCacheable(w, r)
 	return serveCatalogQuery(h.Server, w, r, configentry.MatchQuery, match)
 }
 

@@ -180,8 +180,12 @@ func (s *Server) Open() error {
 	rpc.Handle(&s.Registry, ca.AutoConfigMethod, autoConfig.Handle)
 	rpc.Handle(&s.Registry, ca.AgentTokenMethod, autoConfig.AgentToken)
 	s.registerReplication()
+	downPolicy := ""
+	if s.Settings.ACL.Enabled {
+		downPolicy = s.Settings.ACL.DownPolicy
+	}
 	s.Views = view.New(view.Config{Log: s.replica, Source: viewSource{s.Federation, s.replica}, MaxBytes: s.ResultCacheBytes, SpareMemory: s.SpareMemory,
-		Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.gate.resolve, Datacenter: s.Settings.Node.Datacenter,
+		Metrics: view.NewMetrics(s.Metrics, true), Resolve: s.gate.resolve, Datacenter: s.Settings.Node.Datacenter, DownPolicy: downPolicy,
 		Tracer: top.QueryTracer{}, Admit: s.admitQuery, DefaultWait: s.Settings.Queries.DefaultTime, MaxWait: s.Settings.Queries.MaxTime})
 	s.services.registerQueries(s.Views)
 	s.startMetrics()

@@ -30,7 +30,8 @@ func (e *remoteEntry) park() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r := e.snapshot.Load().result
-	if e.kept.Load() || e.rejected.Load() || e.evicted || e.verification != nil || r == nil || r.isVolatile() || r.content.bytes() >= rowset.LargeSize {
+	fetching := e.verification != nil || e.freshness.refresh != nil
+	if e.kept.Load() || e.rejected.Load() || e.evicted || fetching || r == nil || r.isVolatile() || r.content.bytes() >= rowset.LargeSize {
 		return
 	}
 	e.evicted = true

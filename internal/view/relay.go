@@ -8,6 +8,13 @@ import (
 
 // relayOnce serves another agent's fetch for a remote datacenter. Concurrent fetches are coalesced across agents.
 func (v *Views) relayOnce(ctx context.Context, h rpc.Header, q *Request) (*Response, error) {
+	if q.BarrierOnly {
+		barrier := *q
+		barrier.Header, barrier.Subscribed = relayedHeader(h), false
+		barrier.Header.Repeat = h.Repeat
+		_, err := v.Source.Fetch(ctx, &barrier)
+		return &Response{}, err
+	}
 	e, err := v.relayedEntry(h, q)
 	if err != nil {
 		return nil, err
@@ -75,5 +82,10 @@ func (v *Views) relayedEntry(h rpc.Header, q *Request) (*remoteEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v.remoteEntryFor(def, rpc.Header{Token: h.Token, Datacenter: h.Datacenter, Source: h.Source, Agent: h.Agent, Diagnosis: h.Diagnosis}, args)
+	return v.remoteEntryFor(def, relayedHeader(h), args)
+}
+
+// relayedHeader returns the part of another agent's header that applies in the remote datacenter.
+func relayedHeader(h rpc.Header) rpc.Header {
+	return rpc.Header{Token: h.Token, Datacenter: h.Datacenter, Source: h.Source, Agent: h.Agent, Diagnosis: h.Diagnosis}
 }

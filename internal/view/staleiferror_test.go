@@ -8,6 +8,7 @@ import (
 
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -92,4 +93,118 @@ func TestStaleIfErrorOnServerWithoutLeader(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestStaleIfErrorWithSilentServers(t *testing.T) {
+	const latency = 5 * time.Second
+	for name, row := range map[string]struct {
+		opts view.Options
+		want string
+		took time.Duration
+	}{
+		"fallback":       {view.Options{StaleIfError: time.Hour}, "1", 2 * time.Second},
+		"too old":        {view.Options{StaleIfError: time.Second}, "2", 2 * latency},
+		"blocking query": {view.Options{StaleIfError: time.Hour, MinIndex: 1}, "2", 2 * latency},
+	} {
+		withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
+			must(s.agentRead(t.Context(), "a", view.Options{}))
+			s.put(t, "a", "2")
+			time.Sleep(time.Minute)
+			s.link.latency = latency
+			start := time.Now()
+			if a, err := s.agentRead(t.Context(), "a", row.opts); value(a) != row.want || time.Since(start) != row.took {
+				t.Errorf("%s: %q after %s, %v", name, value(a), time.Since(start), err)
+			}
+			time.Sleep(3 * latency)
+			s.link.disconnect()
+			if a, err := s.agentRead(t.Context(), "a", view.Options{StaleIfError: time.Hour}); value(a) != "2" {
+				t.Errorf("%s: the fetch did not continue: %q, %v", name, value(a), err)
+			}
+		})
+	}
+}
+
+// A slowSource delays each fetch that needs an evaluation.
+type slowSource struct {
+	view.Source
+	delay time.Duration
+}
+
+func (s slowSource) Fetch(ctx context.Context, q *view.Request) (*view.Response, error) {
+	if !q.BarrierOnly {
+		if err := retry.Sleep(ctx, s.delay); err != nil {
+			return nil, err
+		}
+	}
+	return s.Source.Fetch(ctx, q)
+}
+
+func TestStaleIfErrorWaitsForSlowRead(t *testing.T) {
+	for _, datacenter := range []string{"", "dc1"} {
+		withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
+			slow := slowSource{newLink(s.views), 9 * time.Second}
+			if datacenter == "" {
+				s.agent.Source = slow
+			} else { // through a server of another datacenter
+				s.second.Datacenter, s.second.Source, s.agent.Datacenter = "dc2", slow, "dc2"
+				s.link.switchTo(1)
+			}
+			opts := view.Options{Header: rpc.Header{Datacenter: datacenter}, StaleIfError: time.Hour}
+			must(s.agentRead(t.Context(), "a", opts))
+			s.put(t, "a", "2")
+			if a, err := s.agentRead(t.Context(), "a", opts); value(a) != "2" || a.Hit {
+				t.Errorf("datacenter %q: %q, %+v, %v", datacenter, value(a), a.ReadMeta, err)
+			}
+		})
+	}
+}
+
+func TestFallbacksLeaveOneFetch(t *testing.T) {
+	withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
+		opts := view.Options{StaleIfError: time.Hour}
+		must(s.agentRead(t.Context(), "a", opts))
+		s.link.latency = time.Minute
+		for range 10 {
+			must(s.agentRead(t.Context(), "a", opts))
+		}
+		before := s.link.contents.Load()
+		s.put(t, "a", "2")
+		time.Sleep(5 * time.Minute)
+		if n := s.link.contents.Load() - before; n != 1 {
+			t.Errorf("%d fetches continued", n)
+		}
+	})
+}
+
+func TestLastKnownOnServerWithoutLeader(t *testing.T) {
+	lastKnown := view.Options{Cached: true, LastKnown: true}
+	with := func(mode state.ReadOptions, token string) view.Options {
+		return view.Options{Cached: true, LastKnown: true, ReadOptions: mode, Header: rpc.Header{Token: token}}
+	}
+	for name, row := range map[string]struct {
+		policy          string
+		opts            view.Options
+		stalled, served bool
+	}{
+		"without ACLs":      {opts: lastKnown, served: true},
+		"extend-cache":      {policy: "extend-cache", opts: lastKnown, served: true},
+		"deny":              {policy: acl.DownDeny, opts: lastKnown},
+		"new token":         {policy: acl.DownAllow, opts: with(state.ReadOptions{}, "new")},
+		"not over HTTP":     {opts: cached},
+		"consistent":        {opts: with(state.ReadOptions{Consistency: state.Consistent}, "")},
+		"beyond max_stale":  {opts: with(state.ReadOptions{Consistency: state.Stale, MaxStale: time.Second}, "")},
+		"forwards its read": {opts: lastKnown, stalled: true},
+	} {
+		withCluster(t, view.Config{}, func(t *testing.T, s *cluster) {
+			s.views.DownPolicy, s.views.Source = row.policy, s.link
+			must(view.Read(t.Context(), s.views, kv.GetQuery, &lastKnown, kv.Get{Key: "a"}))
+			s.views.Log = &leaderless{s.log, func() time.Duration { return time.Minute }}
+			s.link.disconnect()
+			s.views.SetStalled(row.stalled)
+			a, err := view.Read(t.Context(), s.views, kv.GetQuery, &row.opts, kv.Get{Key: "a"})
+			if (err == nil) != row.served || (row.served && (value(a) != "1" || !a.Hit || a.LastContact != time.Minute)) {
+				t.Errorf("%s: %q, %+v, %v", name, value(a), a.ReadMeta, err)
+			}
+		})
+	}
 }

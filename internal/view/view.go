@@ -31,6 +31,8 @@ type Config struct {
 	Unreachable func() bool
 	// Resolve returns the permissions of a token; nil allows everything.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
+	// DownPolicy is a server's acl.down_policy, or "" if ACLs are disabled. See Options.LastKnown.
+	DownPolicy string
 	// Admit may refuse a read of local state, and may be nil. It runs once per request, before the read barrier and before the request
 	// joins a shared result, so a refusal is cheap and reaches no other caller.
 	Admit func(ctx context.Context, a Admission) (*quota.Permit, error)
@@ -101,6 +103,7 @@ type Views struct {
 	useClock atomic.Uint64 // orders lookups for eviction; only a new entry advances it, so that cache hits need not write
 
 	leaderCheck leaderCheck
+	knownTokens knownTokens
 	sweeper     sweeper
 	fetching    atomic.Int64 // transfers without a grant; see fetcher.send
 
@@ -147,6 +150,7 @@ func New(c Config) *Views {
 	v := &Views{Config: c, queries: map[string]*query{}, lists: map[key]*sharedList{}, server: rand.Uint64() | 1, started: time.Now()}
 	v.ctx, v.stop = context.WithCancel(context.Background())
 	v.seed = maphash.MakeSeed()
+	v.knownTokens.seed, v.knownTokens.hashes = v.seed, map[uint64]bool{}
 	v.beginServing()
 	return v
 }
