@@ -66,7 +66,7 @@ func NewRTT(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return cli.Failf("Error getting coordinates: %w", err)
 		}
-		a, b := coordinates[args[0]], coordinates[args[1]]
+		a, b := findCoordinate(coordinates, args[0]), findCoordinate(coordinates, args[1])
 		if a == nil || b == nil && *wan { // With -wan, Consul names the first node whichever is missing.
 			return cli.Failf("Could not find a coordinate for node %q", args[0])
 		}
@@ -79,6 +79,17 @@ func NewRTT(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		c.Printf("Estimated %s <-> %s rtt: %.3f ms (using %s coordinates)\n", args[0], args[1], 1000*a.distance(b), kind)
 		return nil
 	}
+}
+
+// findCoordinate looks up a node in any letter case, but prefers the exact spelling. It returns nil if there is none.
+func findCoordinate(coordinates map[string]*coordinate, node string) *coordinate {
+	found := coordinates[node]
+	for name, c := range coordinates {
+		if found == nil && strings.EqualFold(name, node) {
+			found = c
+		}
+	}
+	return found
 }
 
 func localName(ctx context.Context, cl *apiclient.Client, wan bool) (string, error) {
