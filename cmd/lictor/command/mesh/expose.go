@@ -16,6 +16,7 @@ type exposure struct {
 	service, gateway, protocol string
 	port                       int
 	hosts                      cli.List
+	keptHosts                  []string // stored hosts that are not in hosts; set by addTo
 }
 
 // NewConnectExpose implements "lictor connect expose".
@@ -48,6 +49,10 @@ func NewConnectExpose(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error changing the configuration of gateway %q: %w", x.gateway, err)
 		}
 		c.Printf("Successfully updated config entry for ingress service %q\n", x.gateway)
+		for _, host := range x.keptHosts {
+			c.Warnf("Warning: service %q is still exposed as %q. To remove that host, edit the ingress-gateway entry %q with 'lictor config read' and "+
+				"'lictor config write'\n", x.service, host, x.gateway)
+		}
 		if err := x.allow(ctx, cl); err != nil {
 			return cli.Failf("Error writing the intention from gateway %q to service %q: %w", x.gateway, x.service, err)
 		}
@@ -92,6 +97,7 @@ func (x *exposure) addTo(in *configentry.Ingress) (changed bool, err error) {
 		return true, nil
 	}
 	s := &l.Services[at]
+	x.keptHosts = slices.DeleteFunc(slices.Clone(s.Hosts), func(host string) bool { return slices.Contains(x.hosts, host) })
 	for _, host := range x.hosts {
 		if !slices.Contains(s.Hosts, host) {
 			s.Hosts, changed = append(s.Hosts, host), true
