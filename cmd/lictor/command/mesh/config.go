@@ -159,6 +159,7 @@ func NewConfigWrite(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Config entry not updated: %s/%s", e.Kind, e.Name)
 		}
 		c.Printf("Config entry written: %s/%s\n", e.Kind, e.Name)
+		warnOfPermissiveMode(c, e)
 		for _, warning := range proxycheck.Extensions(e) {
 			c.Warnf("Warning: %s\n", warning)
 		}
@@ -173,6 +174,21 @@ func NewConfigWrite(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
+// warnOfPermissiveMode warns of the settings that admit traffic without mutual TLS.
+func warnOfPermissiveMode(c *cli.Console, e *configentry.Entry) {
+	var settings struct {
+		MutualTLSMode                    string
+		AllowEnablingPermissiveMutualTLS bool
+	}
+	const risk = "accept traffic without mutual TLS, to which intentions do not apply. Use it only while services move into the mesh"
+	switch err := json.Unmarshal([]byte(e.Text), &settings); {
+	case err == nil && settings.MutualTLSMode == "permissive":
+		c.Warnf("Warning: MutualTLSMode=permissive makes proxies %s\n", risk)
+	case err == nil && settings.AllowEnablingPermissiveMutualTLS:
+		c.Warnf("Warning: AllowEnablingPermissiveMutualTLS=true lets services choose to %s\n", risk)
+	}
+}
+
 // NewConfigDelete implements "lictor config delete".
 func NewConfigDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
@@ -180,6 +196,7 @@ func NewConfigDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	var f casFlags
 	e.flags(fs)
 	f.flags(fs)
+	fs.Lookup("modify-index").Usage = "Delete the entry only if its ModifyIndex equals this `index`. Implies -cas."
 	file := fs.String("filename", "", "Delete the entry that this `file` describes.")
 	return func(ctx context.Context, args []string) error {
 		if err := c.IgnoreNonFlags(args); err != nil {
@@ -201,6 +218,7 @@ func NewConfigDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if f.cas && f.index == 0 {
 			return cli.Failf("Must specify a -modify-index greater than 0 with -cas")
 		}
+		f.cas = f.index > 0
 		cl, err := cn.Client()
 		if err != nil {
 			return err
