@@ -119,7 +119,11 @@ func (cmd *command) generate(ctx context.Context) ([]byte, error) {
 	if b.agent, err = cmd.grpc.resolve(ctx, cmd.connection, cl); err != nil {
 		return nil, err
 	}
-	if b.proxy, err = cmd.loadProxy(ctx, cl); err != nil {
+	b.proxy, err = cmd.loadProxy(ctx, cl)
+	if b.token == "" && cl.SawDefaultDeny() {
+		cmd.console.Warnf("Warning: Envoy has no ACL token, so it gets only the permissions of the agent's default token. Set CONSUL_HTTP_TOKEN or -token-file\n")
+	}
+	if err != nil {
 		return nil, err
 	}
 	if !cmd.noCentralConfig {

@@ -192,11 +192,33 @@ func TestGatewayRegistration(t *testing.T) {
 		"ingress":          {"Kind": ingressGateway, "Name": ingressGateway, "Port": "8443", "Check.TCP": "127.0.0.1:8443"},
 		"api -service api": {"ID": "edge", "Name": "api", "Check": "<nil>"},
 		`mesh -address {{"127.0.0.1"}}:1 -wan-address 127.0.0.1:2`: {"Address": loopback, "TaggedAddresses.wan.Port": "2", "Proxy.Config.envoy_gateway_bind_tagged_addresses": "true"},
+		"mesh -address 127.0.0.1: -wan-address [::1]:":             {"Address": loopback, "Port": "8443", "TaggedAddresses.wan.Address": "::1"},
 		"mesh -address gateway -bind-address all=0.0.0.0:3":        {"Proxy.Config.envoy_gateway_bind_addresses.all.Port": "3"},
 	} {
 		if _, err := run(t, NewConnectEnvoy, agent, "-bootstrap -register -proxy-id edge -gateway "+flags); err != nil {
 			t.Fatal(err)
 		}
 		want.check(t, <-registered)
+	}
+}
+
+func TestWarnsOfMissingToken(t *testing.T) {
+	for _, c := range []struct {
+		policy, token string
+		warns         bool
+	}{{"deny", "", true}, {"deny", "secret", false}, {"allow", "", false}} {
+		agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Consul-Default-Acl-Policy", c.policy)
+			fmt.Fprint(w, `{"Kind": "connect-proxy", "ID": "p"}`)
+		}))
+		defer agent.Close()
+		var stderr strings.Builder
+		_, err := run(t, func(fs *flag.FlagSet, console *cli.Console) cli.RunFunc {
+			console.Err = &stderr
+			return NewConnectEnvoy(fs, console)
+		}, agent.URL, "-bootstrap -proxy-id=p -grpc-addr=127.0.0.1:8502 -token="+c.token)
+		if err != nil || strings.Contains(stderr.String(), "no ACL token") != c.warns {
+			t.Errorf("%+v: got %v and %q", c, err, &stderr)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hashicorp/go-sockaddr/template"
@@ -114,6 +115,9 @@ func (a *gatewayAddress) parse(text string) error {
 	if !strings.Contains(text, ":") || net.ParseIP(text) != nil {
 		*a = gatewayAddress{text, defaultGatewayPort}
 		return nil
+	}
+	if strings.HasSuffix(text, ":") { // "$IP:$PORT" with an unset port
+		text += strconv.Itoa(defaultGatewayPort)
 	}
 	parsed, err := parseAddress(text)
 	*a = gatewayAddress{parsed.host, parsed.port}
