@@ -64,8 +64,16 @@ func NewExport(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		defer c.ExplainList(cl, len(entries) == 0)
 		exported := make([]exportedEntry, len(entries))
+		var garbled []string
 		for i, e := range entries {
+			if strings.Contains(e.Key, "\uFFFD") { // the agent's JSON has it in place of each invalid byte
+				garbled = append(garbled, e.Key)
+			}
 			exported[i] = exportedEntry{Key: e.Key, Flags: e.Flags, Value: base64.StdEncoding.EncodeToString(e.Value), TTL: e.TTL}
+		}
+		if len(garbled) > 0 {
+			c.Warnf("Warning: keys that are not UTF-8 are exported with replacement characters, so an import can rename or merge them. "+
+				"Use a snapshot for an exact copy of %s\n", cli.QuoteNames(garbled))
 		}
 		text, err := json.MarshalIndent(exported, "", "\t")
 		if err != nil {
