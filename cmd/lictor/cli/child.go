@@ -19,8 +19,8 @@ type ChildCommand struct {
 	Shell bool      // join Args with spaces and run them in a shell
 	Stdin io.Reader // nil for no input
 	Env   []string  // added to the parent's environment
-	// Foreground keeps the child in the parent's process group, so that it can read the terminal. Signals then do not reach
-	// its descendants.
+	// Foreground keeps the child in the parent's process group, so that it shares the terminal. Signals then do not reach
+	// its descendants. Any other child gets the terminal only when it tries to use it.
 	Foreground bool
 }
 
@@ -29,6 +29,7 @@ type Child struct {
 	group     *subprocess.Group
 	done      chan error     // receives the result of cmd.Wait
 	forwarded chan os.Signal // signals to forward unchanged
+	ending    chan struct{}  // closed when Wait has sent SIGTERM
 }
 
 // childGrace is the delay between SIGTERM and SIGKILL.
@@ -44,13 +45,14 @@ func (c *Console) Start(command ChildCommand) (*Child, error) {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = command.Stdin, c.Out, c.Err
 	cmd.Env = append(os.Environ(), command.Env...)
 	cmd.WaitDelay = childGrace
-	ch := &Child{group: &subprocess.Group{Cmd: cmd, Foreground: command.Foreground}, done: make(chan error, 1), forwarded: make(chan os.Signal, 8)}
+	ch := &Child{group: &subprocess.Group{Cmd: cmd, Foreground: command.Foreground}, done: make(chan error, 1),
+		forwarded: make(chan os.Signal, 8), ending: make(chan struct{})}
 	notifyUserSignals(ch.forwarded)
 	if err := ch.group.Start(); err != nil {
 		signal.Stop(ch.forwarded)
 		return nil, err
 	}
-	go func() { ch.done <- ch.group.Wait() }()
+	go func() { ch.done <- ch.waitOnTerminal(c) }()
 	return ch, nil
 }
 
@@ -66,6 +68,7 @@ func (ch *Child) Wait(stop <-chan struct{}, signals <-chan os.Signal) error {
 		ch.signal(syscall.SIGTERM)
 		if late == nil {
 			late = time.After(childGrace)
+			close(ch.ending)
 		}
 	}
 	for {

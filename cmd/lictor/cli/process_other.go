@@ -11,3 +11,6 @@ func NotifyMetricsDump(chan<- os.Signal) {}
 
 // notifyUserSignals does nothing: this platform has no user-defined signals.
 func notifyUserSignals(chan<- os.Signal) {}
+
+// waitOnTerminal only waits for the child: this platform has no job control.
+func (ch *Child) waitOnTerminal(*Console) error { return ch.group.Wait() }
