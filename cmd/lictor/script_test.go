@@ -80,11 +80,14 @@ type script struct {
 	agent *fakeAgent
 	env   map[string]string
 	stdin string
+	// execute runs a command line.
+	execute func(c *cli.Console, args []string) int
 }
 
 func newScript(t *testing.T) *script {
 	agent := newFakeAgent(t)
-	return &script{t: t, agent: agent, env: map[string]string{"CONSUL_HTTP_ADDR": agent.addr}}
+	execute := func(c *cli.Console, args []string) int { return run(context.Background(), c, args) }
+	return &script{t: t, agent: agent, env: map[string]string{"CONSUL_HTTP_ADDR": agent.addr}, execute: execute}
 }
 
 // play runs a script and returns it with the actual output in place of the expected output.
@@ -126,7 +129,7 @@ func (s *script) run(line string) string {
 	var stdout, stderr bytes.Buffer
 	c := &cli.Console{In: strings.NewReader(s.stdin), Out: &stdout, Err: &stderr, Getenv: func(name string) string { return s.env[name] }}
 	s.stdin = ""
-	code := run(context.Background(), c, args[1:])
+	code := s.execute(c, args[1:])
 	var out strings.Builder
 	for _, r := range s.agent.takeRequests() {
 		fmt.Fprintf(&out, "=> %s\n", r)

@@ -17,7 +17,7 @@ import (
 type Console struct {
 	Name   string // base name of the executable
 	In     io.Reader
-	Out    io.Writer
+	Out    io.Writer // a caller that ignores errors must write to the Console itself instead
 	Err    io.Writer
 	Getenv func(string) string
 	// Signals delivers SIGINT, SIGTERM and SIGHUP. The first one cancels the command's context, unless the command is a
@@ -27,10 +27,26 @@ type Console struct {
 	Transport http.RoundTripper
 	// PublicDir is where an enrolled agent publishes its address and CA, unless LICTOR_PUBLIC_DIR is set. It may be empty.
 	PublicDir string
+	// Confirms starts as Command.Confirms. A command whose flags decide whether it makes a change sets it itself.
+	Confirms bool
+
+	outputErr chan error // holds the first error of Write during Run
+}
+
+// Write writes to standard output. If that fails, so does the command when it ends, unless Confirms is set or the output is a pipe.
+func (c *Console) Write(p []byte) (int, error) {
+	n, err := c.Out.Write(p)
+	if err != nil && !isPipe(c.Out) {
+		select {
+		case c.outputErr <- err:
+		default:
+		}
+	}
+	return n, err
 }
 
 // Printf writes to standard output.
-func (c *Console) Printf(format string, args ...any) { fmt.Fprintf(c.Out, format, args...) }
+func (c *Console) Printf(format string, args ...any) { fmt.Fprintf(c, format, args...) }
 
 // Warnf writes to standard error.
 func (c *Console) Warnf(format string, args ...any) { fmt.Fprintf(c.Err, format, args...) }
@@ -43,7 +59,7 @@ func (c *Console) WarnAll(warnings []string) {
 }
 
 // Columns prints rows with their cells aligned.
-func (c *Console) Columns(rows [][]string) { WriteColumns(c.Out, rows, "") }
+func (c *Console) Columns(rows [][]string) { WriteColumns(c, rows, "") }
 
 // WriteColumns writes rows with aligned cells, starting each line with indent.
 func WriteColumns(to io.Writer, rows [][]string, indent string) {

@@ -27,6 +27,9 @@ type Command struct {
 	New    func(*flag.FlagSet, *Console) RunFunc
 	Files  bool // complete arguments as file names
 	Daemon bool // the command reads Console.Signals itself
+	// Confirms is set if standard output only confirms a change or repeats the exit code. The command then succeeds even if that
+	// output is lost, because a script would otherwise repeat the change.
+	Confirms bool
 	// Hints has advice for the subcommands that users expect in this group, but that it lacks.
 	Hints map[string]string
 }
@@ -49,6 +52,16 @@ var helpFlags = []string{"-h", "-help", "--help"}
 // Run executes one command line and returns the exit code. In the table, each group must precede its subcommands.
 // The version function implements the top-level -version flag.
 func Run(ctx context.Context, c *Console, table []Command, version func() error, args []string) int {
+	c.Confirms, c.outputErr = false, make(chan error, 1)
+	code := execute(ctx, c, table, version, args)
+	if len(c.outputErr) == 0 || c.Confirms {
+		return code
+	}
+	c.Warnf("Error writing the output: %s\n", <-c.outputErr)
+	return max(code, ExitFailure)
+}
+
+func execute(ctx context.Context, c *Console, table []Command, version func() error, args []string) int {
 	if len(args) > 0 && slices.Contains([]string{"-v", "-version", "--version"}, args[0]) {
 		return c.reportError(version(), func(io.Writer) {})
 	}
@@ -77,7 +90,7 @@ func tree(c *Console, table []Command, code *int) *cobra.Command {
 	}
 	root := nodes[""]
 	root.SetIn(c.In)
-	root.SetOut(c.Out)
+	root.SetOut(c)
 	root.SetErr(c.Err)
 	addCompletion(c, root, code)
 	return root
@@ -119,15 +132,15 @@ func build(c *Console, cmd Command, code *int) *cobra.Command {
 	help := func(w io.Writer) { writeHelp(w, c.program(), cmd, node.Commands()) }
 	node.SetHelpFunc(func(target *cobra.Command, _ []string) {
 		if target != node { // a cobra built-in
-			fmt.Fprintf(c.Out, "%s\n\n%s", target.Long, target.UsageString())
+			fmt.Fprintf(c, "%s\n\n%s", target.Long, target.UsageString())
 			return
 		}
-		help(c.Out)
+		help(c)
 	})
 	node.RunE = func(_ *cobra.Command, args []string) error {
 		err := c.dispatch(node, cmd, args)
 		if errors.Is(err, flag.ErrHelp) {
-			help(c.Out)
+			help(c)
 			return nil
 		}
 		*code = c.reportError(err, help)
@@ -147,6 +160,7 @@ func (c *Console) dispatch(node *cobra.Command, cmd Command, line []string) erro
 	if err != nil {
 		return err
 	}
+	c.Confirms = cmd.Confirms
 	c.explainLateFlag(fs, line, args)
 	ctx := node.Context()
 	if !cmd.Daemon {

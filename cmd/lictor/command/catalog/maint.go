@@ -52,6 +52,7 @@ func NewMaint(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		case !*enable && !*disable:
 			return showMaintenance(ctx, c, cl)
 		}
+		c.Confirms = true
 		err = setMaintenance(ctx, cl, maintenance{console: c, node: *node, service: *service, enable: *enable, reason: *reason})
 		if *node == "" && *service != "" {
 			return explainUnknownService(err)

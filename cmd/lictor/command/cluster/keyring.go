@@ -53,6 +53,7 @@ func NewKeyring(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
+		c.Confirms = !o.list && !o.listPrimary
 		if err := o.do(ctx, c, cl); err != nil {
 			return cli.Failf("error: %w", err)
 		}

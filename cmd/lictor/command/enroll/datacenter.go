@@ -57,7 +57,7 @@ func NewDatacenterRetire(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 func printLeftovers(c *cli.Console) {
 	c.Printf("==> Unless you erase its servers' disks and backups, replace what they still have, in this order:\n")
-	cli.WriteColumns(c.Out, [][]string{
+	cli.WriteColumns(c, [][]string{
 		{"Every global ACL token", "lictor acl token clone, then lictor acl token delete"},
 		{"The agent CA's signing key", "lictor cluster rotate-ca"},
 		{"The WAN gossip key", "lictor cluster rotate-gossip-key -wan"},

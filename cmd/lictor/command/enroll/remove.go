@@ -91,5 +91,5 @@ func printRemoval(c *cli.Console, node string, r enrollment.Removed) {
 			[]string{"In a secondary, its datacenter's credentials", "lictor cluster datacenter retire, then token and join"},
 			[]string{"The WAN gossip key", "lictor cluster rotate-gossip-key -wan"})
 	}
-	cli.WriteColumns(c.Out, rows, "    ")
+	cli.WriteColumns(c, rows, "    ")
 }

@@ -61,6 +61,7 @@ func (t *treeRollback) run(ctx context.Context, r *restorer, args []string) erro
 		return err
 	}
 	c := r.console
+	c.Confirms = !t.dryRun
 	printPlan(c, first, t.dryRun)
 	if len(first.Changes) == 0 || t.dryRun {
 		return checkComplete(first)

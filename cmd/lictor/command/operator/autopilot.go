@@ -175,7 +175,7 @@ func (s autopilotState) printZones(c *cli.Console) {
 	for _, name := range slices.Sorted(maps.Keys(s.RedundancyZones)) {
 		z := s.RedundancyZones[name]
 		c.Printf("   %s\n", name)
-		cli.WriteColumns(c.Out, [][]string{{"Servers:", strings.Join(z.Servers, ", ")}, {"Voters:", strings.Join(z.Voters, ", ")},
+		cli.WriteColumns(c, [][]string{{"Servers:", strings.Join(z.Servers, ", ")}, {"Voters:", strings.Join(z.Voters, ", ")},
 			{"Failure Tolerance:", strconv.Itoa(z.FailureTolerance)}}, "      ")
 	}
 }
@@ -199,7 +199,7 @@ func (s autopilotState) printUpgrade(c *cli.Console) {
 			rows = append(rows, []string{row.title, row.value})
 		}
 	}
-	cli.WriteColumns(c.Out, rows, "   ")
+	cli.WriteColumns(c, rows, "   ")
 }
 
 func (s autopilotState) printSettings(c *cli.Console) {
@@ -230,7 +230,7 @@ func (s autopilotServer) print(c *cli.Console) {
 	if s.UpgradeVersion != "" {
 		rows = append(rows, []string{"Upgrade Version:", s.UpgradeVersion})
 	}
-	cli.WriteColumns(c.Out, rows, "      ")
+	cli.WriteColumns(c, rows, "      ")
 	if len(s.Meta) > 0 {
 		c.Printf("      Meta\n")
 		for _, k := range slices.Sorted(maps.Keys(s.Meta)) {

@@ -118,7 +118,7 @@ func sorted(m map[string]*recordStats) []recordStats {
 }
 
 func (r *summary) print(c *cli.Console, keys bool) {
-	cli.WriteColumns(c.Out, [][]string{
+	cli.WriteColumns(c, [][]string{
 		{"ID", r.Meta.ID}, {"Size", fmt.Sprint(r.Meta.Size)}, {"Index", fmt.Sprint(r.Meta.Index)},
 		{"Term", fmt.Sprint(r.Meta.Term)}, {"Version", fmt.Sprint(r.Meta.Version)},
 	}, " ")
@@ -135,7 +135,7 @@ func printStats(c *cli.Console, title string, tallies []recordStats, total int) 
 	}
 	table = append(table, []string{"----", "----", "----"}, []string{"Total", "", bytesText(total)})
 	c.Printf("\n")
-	cli.WriteColumns(c.Out, table, " ")
+	cli.WriteColumns(c, table, " ")
 }
 
 func bytesText(n int) string {
