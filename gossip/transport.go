@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"lictor/gossip/validate"
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/socket"
 )
@@ -32,6 +33,8 @@ const (
 	// bindAttempts limits the search for a port that is free for both TCP and UDP.
 	bindAttempts = 10
 	errorPause   = 50 * time.Millisecond
+	// errorLogInterval separates the warnings about a socket that keeps failing.
+	errorLogInterval = 10 * time.Second
 )
 
 var errForeignCluster = errors.New("member of another cluster")
@@ -282,6 +285,7 @@ func ignoreClosed(err error) error {
 func (t *netTransport) receive() {
 	defer t.wg.Done()
 	buf := make([]byte, packetMax)
+	warnings := ratelimit.NewThrottle(errorLogInterval)
 	for {
 		n, from, err := t.udp.ReadFrom(buf)
 		now := time.Now()
@@ -289,7 +293,9 @@ func (t *netTransport) receive() {
 			return
 		}
 		if err != nil {
-			t.log.Warn("failed to receive gossip packet", "error", err)
+			if warnings.Allow("") {
+				t.log.Warn("failed to receive gossip packet", "error", err)
+			}
 			t.pause()
 			continue
 		}
@@ -315,6 +321,7 @@ func (t *netTransport) receive() {
 // accept accepts connections until the listener is closed.
 func (t *netTransport) accept(l net.Listener) {
 	defer t.wg.Done()
+	warnings := ratelimit.NewThrottle(errorLogInterval)
 	for {
 		conn, err := l.Accept()
 		if t.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
@@ -324,7 +331,9 @@ func (t *netTransport) accept(l net.Listener) {
 			return
 		}
 		if err != nil { // out of file descriptors, most likely
-			t.log.Warn("failed to accept gossip connection", "error", err)
+			if warnings.Allow("") {
+				t.log.Warn("failed to accept gossip connection", "error", err)
+			}
 			t.pause()
 			continue
 		}

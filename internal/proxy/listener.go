@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/proxy/forward"
 )
@@ -118,13 +119,16 @@ func removeStaleSocket(path string) {
 
 // accept runs until the listener is closed. Its connections end with ctx at the latest.
 func (p *proxy) accept(ctx context.Context, l *listener) {
+	failures := ratelimit.NewThrottle(10 * time.Second)
 	for {
 		conn, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err != nil {
-			p.Log.Error("failed to accept connection", "error", err)
+			if failures.Allow("") {
+				p.Log.Error("failed to accept connection", "error", err)
+			}
 			retry.Wait(ctx, nil, minRetryDelay)
 			continue
 		}
