@@ -148,6 +148,13 @@ func (a *admission) observe(e Event) {
 	}
 }
 
+// hasLiveMember reports whether a live member has a node ID.
+func (a *admission) hasLiveMember(id string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.nameByID[id] != ""
+}
+
 // NotifyMerge implements memberlist.MergeDelegate. An error rejects the whole join; dead members are ignored. A name or ID conflict
 // between two other members is left to NotifyAlive, or a partitioned cluster could never merge. A member of a foreign cluster does
 // fail the merge.

@@ -170,7 +170,9 @@ func (p *Pool) runEventPump(ctx context.Context) {
 // observe updates the pool's own state before a member event is delivered.
 func (p *Pool) observe(e Event) {
 	p.admission.observe(e)
-	p.departures.observe(e)
+	if e.Type != MemberLeave || !p.admission.hasLiveMember(e.Member.Meta.ID) { // otherwise only a former name has left
+		p.departures.observe(e)
+	}
 	p.leaves.observe(e)
 	if e.Member.Meta.Server && !p.cfg.Tags.Server {
 		p.rejoinList.history.observe(p.admission.clusterServers())

@@ -17,10 +17,10 @@ type directory struct {
 	pruned             prunedServers
 }
 
-// servers lists the servers that the LAN pool knows, or has just pruned.
+// servers lists the servers that the LAN pool knows, or has just pruned. A renamed server is listed once.
 func (d *directory) servers() []raftstore.Member {
 	var out []raftstore.Member
-	for _, m := range d.lan.Servers() {
+	for _, m := range d.lan.OnePerID(d.lan.Servers()) {
 		if m.Recognized {
 			out = append(out, serverOf(m))
 		}
@@ -30,7 +30,7 @@ func (d *directory) servers() []raftstore.Member {
 
 // nameOf returns the node name of the LAN member with this ID, or "".
 func (d *directory) nameOf(id string) string {
-	if members := d.lan.MembersWithID(id); len(members) > 0 {
+	if members := d.lan.OnePerID(d.lan.MembersWithID(id)); len(members) > 0 {
 		return members[0].Name
 	}
 	return ""
@@ -41,7 +41,12 @@ func (d *directory) releaseOf(id string) string {
 	if id == d.nodeID {
 		return release.Current
 	}
-	return serverRelease(d.lan.Servers(), id)
+	for _, m := range d.lan.OnePerID(d.lan.Servers()) {
+		if m.Meta.ID == id {
+			return m.Meta.Release
+		}
+	}
+	return ""
 }
 
 // peeringAddresses lists the servers' gRPC TLS addresses. It includes failed servers, which may lead by the time a peer dials.

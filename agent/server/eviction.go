@@ -104,16 +104,12 @@ func (rc *reconciler) evictMember(ctx context.Context, m gossip.Member) bool {
 // autopilotMembers lists removed servers as left, whatever gossip says.
 func (s *Server) autopilotMembers() []raftstore.Member {
 	tx, all := s.Raft.DB().ReadUnwatched(), s.directory.servers()
-	var evicted, others []raftstore.Member
-	for _, m := range all {
+	for i, m := range all {
 		if enrollment.IsEvicted(tx, m.Name, m.ID) {
-			m.Status = gossip.StatusLeft.String()
-			evicted = append(evicted, m)
-		} else {
-			others = append(others, m)
+			all[i].Status = gossip.StatusLeft.String()
 		}
 	}
-	return append(evicted, others...) // of two names for one ID, autopilot uses the last
+	return all
 }
 
 // prepareEviction implements enrollment.Config.PrepareEviction.

@@ -7,7 +7,6 @@ import (
 	"lictor/catalog/clusterreg"
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
-	"lictor/gossip"
 	"lictor/internal/enrollment"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
@@ -110,19 +109,4 @@ func configEntryVersion(gate *raftstore.FeatureGate) int {
 		return 1
 	}
 	return 0
-}
-
-// serverRelease returns the release that a server advertises. A renamed server is in gossip twice, and its live member counts.
-func serverRelease(members []gossip.Member, id string) string {
-	version := ""
-	for _, m := range members {
-		if !m.Meta.Server || m.Meta.ID != id {
-			continue
-		}
-		if m.Status == gossip.StatusAlive {
-			return m.Meta.Release
-		}
-		version = m.Meta.Release
-	}
-	return version
 }

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/gossip"
 	"lictor/internal/foundation/release"
 )
 
@@ -61,20 +60,5 @@ func TestFeaturesOfPublishedReleasesNeverChange(t *testing.T) {
 		if count != len(want.features) {
 			t.Errorf("%s has %d features, want %d", r.Version, count, len(want.features))
 		}
-	}
-}
-
-func TestReleaseOfRenamedServerIsThatOfItsLiveMember(t *testing.T) {
-	member := func(status gossip.Status, version string) gossip.Member {
-		return gossip.Member{Status: status, Meta: gossip.Tags{Server: true, ID: "id", Release: version}}
-	}
-	failed, alive := member(gossip.StatusFailed, "0.4.0"), member(gossip.StatusAlive, "0.3.0")
-	for _, members := range [][]gossip.Member{{failed, alive}, {alive, failed}} {
-		if got := serverRelease(members, "id"); got != "0.3.0" {
-			t.Errorf("got %q, want 0.3.0", got)
-		}
-	}
-	if got := serverRelease([]gossip.Member{failed}, "other"); got != "" {
-		t.Errorf("an unknown server has the release %q", got)
 	}
 }

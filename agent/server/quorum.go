@@ -81,7 +81,7 @@ func (q *quorumStatus) pollVoters() string {
 
 // bootstrapServers returns the live servers that count toward bootstrap_expect. Read replicas do not.
 func bootstrapServers(lan *gossip.Pool) []gossip.Member {
-	return slices.DeleteFunc(lan.Servers(), func(m gossip.Member) bool { return !router.IsLiveServer(m) || m.Meta.ReadReplica })
+	return slices.DeleteFunc(lan.OnePerID(lan.Servers()), func(m gossip.Member) bool { return !router.IsLiveServer(m) || m.Meta.ReadReplica })
 }
 
 func (q *quorumStatus) describeVoter(ctx context.Context, v raftstore.Server) string {

@@ -123,15 +123,15 @@ func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, al
 	}
 	members := rc.membersToReconcile(changed, all)
 	known := map[string]bool{}
-	holders := map[string]string{} // live member names by node ID
-	for _, m := range members {
-		known[m.Name] = true
-		if m.Meta.ID != "" && (m.Status == gossip.StatusAlive || m.Status == gossip.StatusLeaving) {
+	holders := map[string]string{} // current member names by node ID
+	for _, m := range rc.lan.OnePerID(members) {
+		if m.Meta.ID != "" && m.Status != gossip.StatusLeft {
 			holders[m.Meta.ID] = m.Name
 		}
 	}
 	var newlyFailed, awaited []gossip.Member
 	for _, m := range members {
+		known[m.Name] = true
 		name, held := holders[m.Meta.ID]
 		switch renamed := held && name != m.Name; {
 		case renamed, rc.evictMember(ctx, m):
@@ -228,7 +228,7 @@ func (rc *reconciler) confirmFailures(ctx context.Context, failed []gossip.Membe
 	if len(failed) == 0 {
 		return
 	}
-	voters := rc.otherVoters(rc.lan.Servers())
+	voters := rc.otherVoters(rc.lan.OnePerID(rc.lan.Servers()))
 	responding := rc.lan.Responding(slices.Concat(failed, voters))
 	canJudge := rc.canJudgeMembers(ctx, voters, responding)
 	for _, m := range failed {

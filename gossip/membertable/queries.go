@@ -30,6 +30,14 @@ func (t *Table) Named(name string) []serf.Member {
 // WithID returns the members with a node ID, sorted by name.
 func (t *Table) WithID(id string) []serf.Member { return t.lookup(indexKey{id: id}) }
 
+// LastAlive returns the sequence number of the last event before or after which a member was alive, or 0 for an unknown name.
+func (t *Table) LastAlive(name string) uint64 {
+	t.Sync()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.members[name].lastAlive
+}
+
 // At returns the members with an IP address, sorted by name.
 func (t *Table) At(addr netip.Addr) []serf.Member {
 	return t.lookup(indexKey{addr: addr.Unmap().String()})

@@ -36,6 +36,7 @@ type Table struct {
 	index       map[indexKey][]string // sorted member names
 	registering map[string]bool       // names of the members with cluster_registration
 	counts      Counts
+	sequence    uint64 // the highest lastAlive
 }
 
 // A source is the serf whose events the table applies.
@@ -48,7 +49,8 @@ type source struct {
 
 type entry struct {
 	serf.Member
-	server bool
+	server    bool
+	lastAlive uint64 // see LastAlive
 }
 
 // An indexKey has exactly one field set.
@@ -145,7 +147,8 @@ func (t *Table) apply(e serf.MemberEvent) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, m := range e.Members {
-		if old, ok := t.members[m.Name]; ok {
+		old, known := t.members[m.Name]
+		if known {
 			delete(t.members, m.Name)
 			t.reindex(old.Member, t.traitsOf(old.Member), -1)
 		}
@@ -156,8 +159,12 @@ func (t *Table) apply(e serf.MemberEvent) {
 			m.Status = serf.StatusAlive
 			t.leaveSeen.Store(true)
 		}
-		traits := t.traitsOf(m)
-		t.members[m.Name] = entry{Member: m, server: traits.Server}
+		traits, lastAlive := t.traitsOf(m), old.lastAlive
+		if m.Status == serf.StatusAlive || old.Status == serf.StatusAlive {
+			t.sequence++
+			lastAlive = t.sequence
+		}
+		t.members[m.Name] = entry{Member: m, server: traits.Server, lastAlive: lastAlive}
 		t.reindex(m, traits, +1)
 	}
 }
