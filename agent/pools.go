@@ -343,6 +343,7 @@ func (gp *gossipPools) ForceLeave(ctx context.Context, node string, wan, prune b
 	}
 	err := gossip.ErrNoMember
 	if !wan {
+		gp.lan.RememberForceLeave(federation.MemberName(gp.lan, node), prune)
 		if err = federation.ForceLeave(ctx, gp.lan, node, prune); err == nil {
 			return federation.ForceLeaveWAN(ctx, wanPool, gp.Cfg.Node.Datacenter, node, prune)
 		}

@@ -60,9 +60,16 @@ func (d serfDelegate) NotifyMsg(msg []byte) {
 	if len(msg) == 0 || (msg[0] != leaveIntentType && msg[0] != joinIntentType) {
 		return
 	}
-	var intent struct{ Node string }
-	if validate.Decode(msg[1:], &intent) == nil {
-		d.pool.table.NoteIntent(intent.Node, msg[0] == leaveIntentType)
+	var intent struct {
+		LTime uint64
+		Node  string
+	}
+	if validate.Decode(msg[1:], &intent) != nil {
+		return
+	}
+	d.pool.table.NoteIntent(intent.Node, msg[0] == leaveIntentType)
+	if msg[0] == joinIntentType {
+		d.pool.pendingLeaves.drop(intent.Node, intent.LTime)
 	}
 }
 

@@ -27,23 +27,24 @@ import (
 // Pool is this agent's membership in a gossip pool. Start forms a pool of one, Join merges it with others, and Stop shuts it down
 // permanently. Its methods are safe for concurrent use.
 type Pool struct {
-	cfg        Config
-	log        *slog.Logger
-	keys       *keyStore
-	admission  *admission
-	table      *membertable.Table
-	broadcasts *broadcast.Manager
-	servers    serverCache
-	products   *serverProducts
-	rejoinList *rejoinList
-	departures departures
-	leaves     recentLeaves
-	serfEvents chan serf.Event // from the member table to the event pump
-	events     chan Event
-	users      chan UserEvent
-	syncs      chan struct{}
-	done       chan struct{}
-	started    chan struct{} // closed once serf runs, or has failed to start
+	cfg           Config
+	log           *slog.Logger
+	keys          *keyStore
+	admission     *admission
+	table         *membertable.Table
+	broadcasts    *broadcast.Manager
+	servers       serverCache
+	products      *serverProducts
+	rejoinList    *rejoinList
+	departures    departures
+	leaves        recentLeaves
+	pendingLeaves pendingLeaves
+	serfEvents    chan serf.Event // from the member table to the event pump
+	events        chan Event
+	users         chan UserEvent
+	syncs         chan struct{}
+	done          chan struct{}
+	started       chan struct{} // closed once serf runs, or has failed to start
 	// joining is a semaphore that is held during an outbound join.
 	joining chan struct{}
 	// leaveLock serializes Leave and the replacement of the instance. It is taken after joining.
@@ -97,6 +98,7 @@ func New(cfg Config) (*Pool, error) {
 		products: &serverProducts{probe: cfg.ProbeServer, probeConsul: cfg.ProbeConsul, own: cfg.Tags, log: log, confirmed: make(chan *candidate), candidates: map[string]*candidate{}},
 		events:   make(chan Event), users: make(chan UserEvent), done: make(chan struct{}), started: make(chan struct{}), joining: make(chan struct{}, 1),
 		syncs: make(chan struct{}, 1), table: membertable.New(traitsOf), serfEvents: make(chan serf.Event, serfBacklog),
+		pendingLeaves: pendingLeaves{added: make(chan struct{}, 1), delay: pendingLeaveRounds * cfg.Tuning.GossipInterval, byName: map[string]*pendingLeave{}},
 	}
 	p.broadcasts = broadcast.NewManager(broadcast.Config{
 		Self:             cfg.memberName(),
@@ -174,6 +176,7 @@ func (p *Pool) observe(e Event) {
 		p.departures.observe(e)
 	}
 	p.leaves.observe(e)
+	p.pendingLeaves.observe(e)
 	if e.Member.Meta.Server && !p.cfg.Tags.Server {
 		p.rejoinList.history.observe(p.admission.clusterServers())
 	}

@@ -45,12 +45,21 @@ func (p *Pool) repairStaleLeaves(ctx context.Context, s *serf.Serf) {
 	}
 }
 
+// memberClock returns the Lamport time of the next join or leave intent.
+func memberClock(s *serf.Serf) (uint64, error) {
+	clock, err := strconv.ParseUint(s.Stats()["member_time"], 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("read Lamport clock: %w", err)
+	}
+	return clock, nil
+}
+
 // sendLeaveIntent sends a member a leave intent for itself at the current Lamport time. It does not broadcast, because all
 // agents would then record an unreachable member as left instead of failed, and never reconnect to it.
 func sendLeaveIntent(s *serf.Serf, m serf.Member) error {
-	clock, err := strconv.ParseUint(s.Stats()["member_time"], 10, 64)
+	clock, err := memberClock(s)
 	if err != nil {
-		return fmt.Errorf("read Lamport clock: %w", err)
+		return err
 	}
 	intent := struct {
 		LTime uint64

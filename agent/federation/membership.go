@@ -74,10 +74,15 @@ func ForceLeaveWAN(ctx context.Context, wan *gossip.Pool, datacenter, server str
 
 // ForceLeave force-leaves a member, matching its name case-insensitively.
 func ForceLeave(ctx context.Context, pool *gossip.Pool, name string, prune bool) error {
+	return pool.ForceLeave(ctx, MemberName(pool, name), prune)
+}
+
+// MemberName returns a name in the letter case that the pool lists, or unchanged if it is unknown.
+func MemberName(pool *gossip.Pool, name string) string {
 	for _, m := range pool.MembersNamed(name) {
 		name = m.Name
 	}
-	return pool.ForceLeave(ctx, name, prune)
+	return name
 }
 
 // ForceLeaveTimeout limits a background force-leave.

@@ -9,6 +9,22 @@ import (
 	"time"
 )
 
+// A prune that arrives before gossip has noticed the failure removes the node afterwards, in any letter case.
+func TestEarlyPruneRemovesTheNode(t *testing.T) {
+	t.Parallel()
+	Run(t, 1, 2, "", func(c *Cluster) {
+		c.Node("c1").Crash()
+		if a := c.Node("c2").Request("PUT", "/v1/agent/force-leave/C1?prune", ""); !a.OK() {
+			t.Fatalf("force-leave: %d %s", a.Status, a.Body)
+		}
+		c.Eventually("no agent lists the node", func() bool {
+			return !slices.ContainsFunc(c.Running(), func(n *Node) bool {
+				return strings.Contains(n.Get("/v1/agent/members")+n.Get("/v1/catalog/nodes"), `"c1"`)
+			})
+		})
+	})
+}
+
 // A server that restarts under a new name is healthy, and keeps its vote when the old name is forced to leave.
 func TestRenamedServerKeepsItsVote(t *testing.T) {
 	t.Parallel()
