@@ -8,6 +8,8 @@ var (
 	errNoLocal    = errorf("Local tokens are disabled") // acl.enable_token_replication is not set
 )
 
+var errBootstrapSecretInUse = rpc.Errorf(rpc.Invalid, "invalid BootstrapSecret: the secret is already in use")
+
 func errAlreadyBootstrapped(index uint64) error {
 	return rpc.Errorf(rpc.PermissionDenied, "Permission denied: ACL bootstrap no longer allowed (reset index: %d)", index)
 }

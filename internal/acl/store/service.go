@@ -271,12 +271,15 @@ func (s *Service) Bootstrap(ctx context.Context, _ acl.Authorizer, b *Bootstrap)
 		if !uuidPattern.MatchString(b.Secret) {
 			return nil, rpc.Errorf(rpc.Invalid, "invalid BootstrapSecret: it must be a UUID")
 		}
+		if tokenByAccessor(tx, b.Secret) != nil {
+			return nil, errBootstrapSecretInUse
+		}
 		secret = b.Secret
 	}
 	cmd.Token = managementToken(secret, bootstrapText)
 	t, err := apply[*Token](ctx, s, cmd)
 	if err == nil && t == nil {
-		err = rpc.Errorf(rpc.Invalid, "invalid BootstrapSecret: the secret is already in use")
+		err = errBootstrapSecretInUse
 	}
 	if err != nil {
 		return nil, err

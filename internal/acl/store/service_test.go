@@ -180,6 +180,50 @@ func TestSecretsRequireACLWrite(t *testing.T) {
 	}
 }
 
+// Accessors are public, so none may work as the secret of another token.
+func TestAccessorIsNeverAnotherTokensSecret(t *testing.T) {
+	h := newFixture(t)
+	old := h.token(Token{})
+	upper := h.token(Token{SecretID: "DEADBEEF-0000-0000-0000-000000000000"})
+	for _, c := range []struct {
+		token Token
+		field string
+	}{
+		{Token{SecretID: old.AccessorID}, "SecretID"},
+		{Token{SecretID: strings.ToUpper(old.AccessorID)}, "SecretID"},
+		{Token{AccessorID: old.SecretID}, "AccessorID"},
+		{Token{AccessorID: strings.ToUpper(old.SecretID)}, "AccessorID"},
+		{Token{AccessorID: strings.ToLower(upper.SecretID)}, "AccessorID"},
+	} {
+		_, err := h.SetToken(t.Context(), h.root, &TokenChange{Token: c.token, Create: true})
+		if want := "Invalid Token: " + c.field + " is already in use"; err == nil || err.Error() != want {
+			t.Errorf("accessor %q, secret %q: got %v, want %s", c.token.AccessorID, c.token.SecretID, err, want)
+		}
+	}
+	at := BootstrapIndex(h.Log.DB().Read())
+	h.ResetIndex = func() uint64 { return at }
+	if _, err := h.Bootstrap(t.Context(), acl.DenyAll(), &Bootstrap{Secret: h.root.Accessor()}); err == nil || !strings.Contains(err.Error(), "already in use") {
+		t.Errorf("bootstrap with an accessor as the secret: %v", err)
+	}
+
+	const both, accessor = "deadbeef-0000-0000-0000-000000000001", "deadbeef-0000-0000-0000-000000000002"
+	h.token(Token{AccessorID: both, SecretID: both})
+
+	// A pair in an old Raft log is applied, and both tokens work and stay editable.
+	stored := Token{AccessorID: accessor, SecretID: h.token(Token{}).AccessorID}
+	if _, err := h.Log.Apply(t.Context(), &SetToken{Token: stored, Create: true}); err != nil {
+		t.Fatal(err)
+	}
+	if got := h.resolve(stored.SecretID).Accessor(); got != accessor {
+		t.Errorf("the stored secret resolves to %s", got)
+	}
+	for _, edit := range []Token{stored, {AccessorID: stored.SecretID}} {
+		if _, err := h.SetToken(t.Context(), h.root, &TokenChange{Token: edit}); err != nil {
+			t.Errorf("edit %s: %v", edit.AccessorID, err)
+		}
+	}
+}
+
 // Token IDs keep their letter case, accessor lookup ignores case, and reserved IDs are rejected.
 func TestTokenIDs(t *testing.T) {
 	h := newFixture(t)

@@ -39,6 +39,9 @@ func (s *Service) SetToken(ctx context.Context, az acl.Authorizer, c *TokenChang
 	if err == nil {
 		err = s.normalizeTokenGrants(ctx, &t.Grants, stored)
 	}
+	if err == nil && c.Create {
+		err = checkCrossedIDs(tx, &t)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -82,6 +85,20 @@ func prepareNewToken(t *Token) error {
 	}
 	t.CreateTime = acl.TimestampOf(time.Now())
 	return t.setExpiration()
+}
+
+// checkCrossedIDs rejects a new token whose accessor is another token's secret, or the reverse: accessors are public.
+// SetToken.Apply must not check this, because old Raft logs may have such pairs.
+func checkCrossedIDs(tx *state.Tx, t *Token) error {
+	for _, id := range []string{t.AccessorID, strings.ToLower(t.AccessorID), strings.ToUpper(t.AccessorID)} {
+		if Tokens.First(tx, "secret", state.Key(id)) != nil {
+			return errorf("Invalid Token: AccessorID is already in use")
+		}
+	}
+	if tokenByAccessor(tx, t.SecretID) != nil {
+		return errorf("Invalid Token: SecretID is already in use")
+	}
+	return nil
 }
 
 // setExpiration converts ExpirationTTL to ExpirationTime and validates it.
