@@ -149,6 +149,15 @@ func parseRFC2782(labels []string) (service, tag string, ok bool) {
 	return service, tag, service != ""
 }
 
+// parseDottedRFC2782 parses _query._protocol, where the name of the prepared query has dots.
+func parseDottedRFC2782(target string) (query string, ok bool) {
+	dot := strings.LastIndexByte(target, '.')
+	if dot < 0 || target[0] != '_' || !strings.HasPrefix(target[dot:], "._") {
+		return "", false
+	}
+	return target[1:dot], strings.Contains(target[:dot], ".")
+}
+
 // parseHexAddress parses a hex-encoded IP address, as used in SRV targets.
 func parseHexAddress(label string) name {
 	b, err := hex.DecodeString(label)

@@ -8,11 +8,22 @@ import (
 	"lictor/catalog/preparedquery"
 )
 
-// resolveQuery answers with the result of a prepared query. If that depends on the client's address, it runs the query again with
-// the address.
+// resolveQuery answers with the result of a prepared query. A name such as _web.v2._tcp means the query web.v2, unless a query
+// or template has instances for the literal name.
 func (t *resolution) resolveQuery() {
 	t.reply.scoped = true
-	q := QueryRequest{Name: t.name.target, LargeAbove: sampleAbove}
+	if t.answerQuery(t.name.target) {
+		return
+	}
+	if query, ok := parseDottedRFC2782(t.name.target); !ok || !t.answerQuery(query) {
+		t.nameError()
+	}
+}
+
+// answerQuery runs a prepared query and answers with its instances or its error. It reports false if there are neither.
+// If the result depends on the client's address, it runs the query again with the address.
+func (t *resolution) answerQuery(query string) bool {
+	q := QueryRequest{Name: query, LargeAbove: sampleAbove}
 	result, err := t.Lookup.Query(t.ctx, &t.scope, q)
 	executed, ok := useResult(t, result, err)
 	if ok && executed != nil && executed.ByIP {
@@ -22,19 +33,19 @@ func (t *resolution) resolveQuery() {
 		executed, ok = useResult(t, result, err)
 	}
 	if !ok {
-		return
+		return true
 	}
 	if result.Large != nil {
 		l := t.newQueryList(executed)
 		l.origin = executed.Origin
 		l.resolveSample(serviceKey{scope: t.scope, query: q.Name}, result.Large)
-		return
+		return true
 	}
 	if executed == nil || len(executed.Instances) == 0 {
-		t.nameError()
-		return
+		return false
 	}
 	t.addQueryResult(executed)
+	return true
 }
 
 // newQueryList returns an empty list with the datacenter and TTL of a query's result.

@@ -164,6 +164,32 @@ func TestPreparedQueries(t *testing.T) {
 	})
 }
 
+func TestSRVNameOfQueryWithDots(t *testing.T) {
+	runQueryTest(t, Defaults(), func(b *queryFixture) {
+		b.register("web", "n1", "10.0.0.1", catalog.Passing)
+		b.register("db", "n2", "10.0.0.2", catalog.Passing)
+		b.define(preparedquery.Query{Name: "web.v2", Service: preparedquery.Service{Service: "web"}})
+		b.define(preparedquery.Query{Name: "web.v2.east", Service: preparedquery.Service{Service: "web"}})
+		expect := func(name, node string) {
+			b.Helper()
+			b.expect(name, "SRV", "NOERROR aa", "A "+name+". 0 IN SRV 1 1 800"+node+" n"+node+".node.dc1.consul.",
+				"X n"+node+".node.dc1.consul. 0 IN A 10.0.0."+node, "X n"+node+".node.dc1.consul. 0 IN TXT \"rack=n"+node+"\"")
+		}
+		expect("_web.v2._tcp.query.consul", "1")
+		expect("_web.v2.east._udp.query.dc1.consul", "1")
+		for _, name := range []string{"_web.v3._tcp", "web.v2._tcp", "_web.v2.tcp", "_web.v2"} {
+			b.expect(name+".query.consul", "SRV", missing...)
+		}
+
+		// A template for all names matches the literal name, and finds no instances for it.
+		b.define(preparedquery.Query{Template: preparedquery.Template{Type: preparedquery.PrefixMatch}, Service: preparedquery.Service{Service: "${name.full}"}})
+		expect("_web.v2._tcp.query.consul", "1")
+
+		b.define(preparedquery.Query{Name: "_web.v2._tcp", Service: preparedquery.Service{Service: "db"}})
+		expect("_web.v2._tcp.query.consul", "2")
+	})
+}
+
 func TestQuerySortsByDistance(t *testing.T) {
 	settings := Defaults()
 	runQueryTest(t, settings, func(b *queryFixture) {
