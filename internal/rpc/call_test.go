@@ -273,6 +273,9 @@ func TestSizeAndConcurrencyLimits(t *testing.T) {
 		}
 		_, err := p.call(p.Context(), "Echo", make([]byte, 200_001))
 		limited("large arguments", err)
+		if !strings.Contains(fmt.Sprint(err), "limits.kv_max_value_size") {
+			p.Errorf("the error does not name the servers' setting: %v", err)
+		}
 		_, err = p.call(p.Context(), "Echo", make([]byte, 5_000_000))
 		limited("very large arguments", err)
 		_, err = p.call(p.Context(), "Echo", make([]byte, 150_001))

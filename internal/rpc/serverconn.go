@@ -11,7 +11,7 @@ import (
 
 // Error messages for requests that exceed a limit.
 const (
-	msgArgsTooLarge    = "RPC request is too large"
+	msgArgsTooLarge    = "RPC request is too large: raise limits.kv_max_value_size or limits.txn_max_req_len on the servers"
 	msgPendingTooLarge = "pending RPC requests from this node exceed the total size limit"
 	msgTooManyCalls    = "too many concurrent RPCs from this node"
 )
