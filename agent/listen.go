@@ -119,7 +119,9 @@ func listen(l config.Listen, sockets *config.Sockets) (net.Listener, error) {
 		}
 		return socket.ReserveDescriptors(listener, socket.Client), nil
 	}
-	if info, err := os.Stat(l.Address); err == nil && info.Mode()&fs.ModeSocket != 0 && !socketInUse(l.Address) {
+	if info, err := os.Stat(l.Address); err == nil && info.Mode()&fs.ModeSocket == 0 {
+		return nil, fmt.Errorf("%s exists and is not a socket: remove it or choose another path", l.Address)
+	} else if err == nil && !socketInUse(l.Address) {
 		os.Remove(l.Address) // left behind by an agent that was killed
 	}
 	listener, err := net.Listen("unix", l.Address)
