@@ -209,6 +209,7 @@ func (a *Agent) Start() error {
 			return errors.Join(err, a.Stop())
 		}
 	}
+	a.warnOfOpenCommands()
 	a.advertiseClusterID()
 	a.startJoining()
 	a.startCredentials()

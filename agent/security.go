@@ -88,6 +88,22 @@ func when(insecure bool, text string) string {
 	return ""
 }
 
+// warnOfOpenCommands logs a warning for each setting that lets a caller without a token run commands on this host.
+func (a *Agent) warnOfOpenCommands() {
+	c := a.Cfg
+	if c.ACL.Enabled && c.ACL.DefaultPolicy == "deny" {
+		return
+	}
+	const denyByDefault = "enable ACLs with acl.default_policy = \"deny\""
+	if e := &c.Network.Endpoints; c.Checks.Scripts && len(e.HTTP)+len(e.HTTPS) > 0 && len(c.HTTP.WriteNetworks) == 0 {
+		a.Log.Warn("anyone who can reach the HTTP API can run commands on this host through script checks: " +
+			"replace enable_script_checks with enable_local_script_checks, set http_config.allow_write_http_from, or " + denyByDefault)
+	}
+	if !c.Node.DisableRemoteExec {
+		a.Log.Warn("anyone who can reach an agent's HTTP API can run commands on this host through remote exec: set disable_remote_exec, or " + denyByDefault)
+	}
+}
+
 // securityFindings runs all security checks. Warnings are opt-in, because older clients treat every entry as a failure.
 func (p process) securityFindings(ctx context.Context, warnings bool) []httpapi.SecurityFinding {
 	c := p.current.Load()

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,6 +38,40 @@ func TestSecurityFindingsOfInsecureAgent(t *testing.T) {
 		"tls.https.tls_min_version", "enable_script_checks", "enable_debug", "limits.http_max_conns_per_client", "limits.rpc_max_conns_per_client"}
 	if got := s.findingKeys(); !slices.Equal(got, want) {
 		t.Errorf("findings = %q, want %q", got, want)
+	}
+}
+
+func TestWarningsOfOpenCommands(t *testing.T) {
+	const scripts, exec = "enable_script_checks = true\n", "disable_remote_exec = false\n"
+	const restricted = `http_config { allow_write_http_from = ["127.0.0.0/8"] }`
+	for hcl, want := range map[string][]string{
+		"":                                  nil,
+		"enable_local_script_checks = true": nil,
+		scripts:                             {"script checks"},
+		scripts + restricted:                nil,
+		scripts + "ports { http = -1 }":     nil,
+		exec + restricted:                   {"remote exec"}, // any agent can start it
+		scripts + exec + `acl { enabled = true default_policy = "allow" }`: {"script checks", "remote exec"},
+		scripts + exec + `acl { enabled = true default_policy = "deny" }`:  nil,
+	} {
+		s, err := newTestAgent(t, serverHCL(t, t.TempDir()), hcl)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(s.Start(), s.Stop()); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for line := range strings.Lines(s.log.String()) {
+			for _, subject := range []string{"script checks", "remote exec"} {
+				if strings.Contains(line, "[WARN]") && strings.Contains(line, subject) {
+					got = append(got, subject)
+				}
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: warnings about %q, want %q", hcl, got, want)
+		}
 	}
 }
 
