@@ -10,19 +10,22 @@ import (
 	"lictor/catalog"
 )
 
-// decodeService decodes the body of /v1/agent/service/register. wasRead reports that it has read-only fields.
-func decodeService(r *http.Request) (d *catalog.ServiceDefinition, wasRead bool, err error) {
+// decodeService decodes the body of /v1/agent/service/register. readOnly has the read-only fields that were sent, by normalized key.
+func decodeService(r *http.Request) (d *catalog.ServiceDefinition, readOnly map[string]any, err error) {
 	type Alias catalog.ServiceDefinition // Consul's error texts contain this type name
 	body := struct{ *Alias }{&Alias{}}
 	sent, err := decodeDefinition(r, &body, reflect.TypeFor[Alias]())
 	if err != nil {
-		return nil, false, err
+		return nil, nil, err
 	}
-	for key := range sent {
-		name, isAlias := lookupKeyAlias(normalizeKey(key), reflect.TypeFor[Alias]())
-		wasRead = wasRead || (isAlias && name == "")
+	readOnly = map[string]any{}
+	for key, value := range sent {
+		key = normalizeKey(key)
+		if name, isAlias := lookupKeyAlias(key, reflect.TypeFor[Alias]()); isAlias && name == "" {
+			readOnly[key] = value
+		}
 	}
-	return (*catalog.ServiceDefinition)(body.Alias), wasRead, nil
+	return (*catalog.ServiceDefinition)(body.Alias), readOnly, nil
 }
 
 // decodeCheck decodes the body of /v1/agent/check/register.

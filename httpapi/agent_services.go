@@ -123,7 +123,7 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if err != nil {
 		return nil, err
 	}
-	d, wasRead, err := decodeService(r)
+	d, readOnly, err := decodeService(r)
 	if err != nil {
 		return nil, err
 	}
@@ -136,8 +136,15 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 		return nil, err
 	}
 	request := h.registryRequest(r).Resolved(az)
-	if wasRead {
-		if err := registry.DropDerivedAddresses(r.Context(), h.Registry, request, d); err != nil {
+	if len(readOnly) > 0 {
+		read := registry.ReadService{Definition: d}
+		if hash, _ := readOnly["contenthash"].(string); hash != "" {
+			read.Outdated = func(stored *catalog.Instance) bool {
+				current, err := hashService(stored, h.Datacenter, proxyExtras{})
+				return err == nil && current.ContentHash != hash
+			}
+		}
+		if err := registry.DropDerivedAddresses(r.Context(), h.Registry, request, read); err != nil {
 			return nil, err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -276,6 +277,51 @@ func TestServiceThatWasReadCanMove(t *testing.T) {
 		}
 		if got := fmt.Sprint(last.TaggedAddresses); got != "map[lan:{10.0.0.1 80} "+want+"]" {
 			t.Errorf("%s: the tagged addresses are %s, want %s", fields, got, want)
+		}
+	}
+}
+
+// A caller reads a service and sends it back, perhaps twice.
+func TestServiceThatIsSentBackTwice(t *testing.T) {
+	at := func(address string) catalog.ServiceAddress { return catalog.ServiceAddress{Address: address, Port: 80} }
+	type tags = map[string]catalog.ServiceAddress
+	both := func(address string) tags { return tags{"lan_ipv4": at(address), "wan_ipv4": at(address)} }
+	for name, c := range map[string]struct {
+		registered, edit map[string]any
+		want             tags
+	}{
+		"move":                {nil, map[string]any{"Address": "10.0.0.2"}, both("10.0.0.2")},
+		"move without a hash": {nil, map[string]any{"Address": "10.0.0.2", "ContentHash": ""}, both("10.0.0.2")},
+		"move to a host name": {nil, map[string]any{"Address": "web.example.com"}, nil},
+		"move to IPv6":        {nil, map[string]any{"Address": "fd00::2"}, tags{"lan_ipv6": at("fd00::2"), "wan_ipv6": at("fd00::2")}},
+		"move with a WAN address": {map[string]any{"TaggedAddresses": tags{"wan_ipv4": at("192.0.2.1")}}, map[string]any{"Address": "10.0.0.2"},
+			tags{"lan_ipv4": at("10.0.0.2"), "wan_ipv4": at("192.0.2.1")}},
+		"move with explicit addresses": {map[string]any{"TaggedAddresses": both("192.0.2.1")}, map[string]any{"Address": "10.0.0.2"}, both("192.0.2.1")},
+		"set both addresses":           {nil, map[string]any{"TaggedAddresses": both("192.0.2.1")}, both("192.0.2.1")},
+		"replace both without a hash": {map[string]any{"TaggedAddresses": both("192.0.2.1")},
+			map[string]any{"TaggedAddresses": both("192.0.2.2"), "ContentHash": ""}, both("192.0.2.2")},
+		"set one without a hash": {nil, map[string]any{"TaggedAddresses": tags{"lan_ipv4": at("192.0.2.1")}, "ContentHash": ""},
+			tags{"lan_ipv4": at("192.0.2.1"), "wan_ipv4": at("10.0.0.1")}},
+	} {
+		s := newAgentServer(newFakeRegistry())
+		body := map[string]any{"Name": "web", "Address": "10.0.0.1", "Port": 80}
+		sendAndRead := func(into any) {
+			sent, _ := json.Marshal(body)
+			if w := doRequest(s, put, "/v1/agent/service/register", string(sent)); w.Code != http.StatusOK {
+				t.Fatalf("%s: %d %s", name, w.Code, w.Body)
+			}
+			if err := json.Unmarshal(doRequest(s, get, "/v1/agent/service/web", "").Body.Bytes(), into); err != nil {
+				t.Fatal(err)
+			}
+		}
+		maps.Copy(body, c.registered)
+		sendAndRead(&body)
+		maps.Copy(body, c.edit)
+		for request := range 2 {
+			var got AgentService
+			if sendAndRead(&got); fmt.Sprint(got.TaggedAddresses) != fmt.Sprint(c.want) {
+				t.Errorf("%s, request %d: the tagged addresses are %v, want %v", name, request+1, got.TaggedAddresses, c.want)
+			}
 		}
 	}
 }

@@ -3,14 +3,23 @@ package registry
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"lictor/catalog"
 	"lictor/internal/rpc"
 )
 
-// DropDerivedAddresses prepares a definition that a client has read and sent back. It removes the tagged IP addresses that equal
-// the stored instance's address and port, so that the registration derives them again. DNS prefers them to the new address.
-func DropDerivedAddresses(ctx context.Context, services Services, r Request, d *catalog.ServiceDefinition) error {
+// A ReadService is a definition that a client has read and sent back.
+type ReadService struct {
+	Definition *catalog.ServiceDefinition
+	// Outdated reports whether the stored instance has changed since the read. It is nil if the request does not tell.
+	Outdated func(stored *catalog.Instance) bool
+}
+
+// DropDerivedAddresses removes the tagged IP addresses that were derived from the stored or an earlier address and port, so that
+// the registration derives them again. DNS prefers them to the new address.
+func DropDerivedAddresses(ctx context.Context, services Services, r Request, read ReadService) error {
+	d := read.Definition
 	sent := d.Instance("")
 	differing := slices.DeleteFunc([]string{"lan_ipv4", "wan_ipv4", "lan_ipv6", "wan_ipv6"}, func(tag string) bool {
 		address, ok := d.TaggedAddresses[tag]
@@ -26,10 +35,25 @@ func DropDerivedAddresses(ctx context.Context, services Services, r Request, d *
 		}
 		return err
 	}
-	for _, tag := range differing {
-		if d.TaggedAddresses[tag] == (catalog.ServiceAddress{Address: stored.Address, Port: stored.Port}) {
-			delete(d.TaggedAddresses, tag)
-		}
+	for _, tag := range slices.DeleteFunc(differing, func(tag string) bool { return !read.isDerived(tag, stored) }) {
+		delete(d.TaggedAddresses, tag)
 	}
 	return nil
+}
+
+// isDerived reports whether a tagged address of the request was derived, as opposed to set by the client.
+func (s ReadService) isDerived(tag string, stored *catalog.Instance) bool {
+	sent, current := s.Definition.TaggedAddresses, catalog.ServiceAddress{Address: stored.Address, Port: stored.Port}
+	if sent[tag] == current {
+		return true
+	}
+	if address, ok := stored.TaggedAddresses[tag]; ok && address != current {
+		return false // this service sets the tag explicitly
+	}
+	// The service may have moved since the read, as when a move is sent twice. Its earlier address is then in the lan_ tag.
+	_, family, _ := strings.Cut(tag, "_")
+	if s.Outdated == nil {
+		return sent["lan_"+family] == sent["wan_"+family]
+	}
+	return sent[tag] == sent["lan_"+family] && s.Outdated(stored)
 }
