@@ -86,11 +86,17 @@ func (d *CheckDefinition) Identity() string {
 	return ""
 }
 
-// empty reports whether no field is set.
+// empty reports whether no field is set. Clients that encode every field send an unused check with empty lists and false.
 func (d *CheckDefinition) empty() bool {
 	copied := *d
 	if len(copied.ScriptArgs) == 0 {
 		copied.ScriptArgs = nil
+	}
+	if len(copied.Header) == 0 {
+		copied.Header = nil
+	}
+	if copied.H2PingUseTLS != nil && !*copied.H2PingUseTLS {
+		copied.H2PingUseTLS = nil
 	}
 	return reflect.ValueOf(copied).IsZero()
 }

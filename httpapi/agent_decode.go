@@ -70,7 +70,7 @@ func decodeDefinition(r *http.Request, body any, t reflect.Type) (map[string]any
 
 // keyAliases maps lower-case JSON keys to field names, by type. An empty name means that the key is ignored.
 var keyAliases = map[reflect.Type]map[string]string{
-	reflect.TypeFor[catalog.CheckDefinition]():   {"args": "ScriptArgs"},
+	reflect.TypeFor[catalog.CheckDefinition]():   {"args": "ScriptArgs", "proxyhttp": "", "proxygrpc": ""},
 	reflect.TypeFor[catalog.Upstream]():          {"ingresshosts": ""},
 	reflect.TypeFor[catalog.ExposePath]():        {"parsedfromcheck": ""},
 	reflect.TypeFor[catalog.ConnectDefinition](): {"proxy": ""},

@@ -326,6 +326,27 @@ func TestServiceThatIsSentBackTwice(t *testing.T) {
 	}
 }
 
+// Programs that use Consul's server types encode every field of a check, even of an unused one.
+func TestCheckWithEveryField(t *testing.T) {
+	const unused = `"HTTP":"","ScriptArgs":[],"Header":{},"Interval":0,"H2PingUseTLS":false,"ProxyHTTP":"","ProxyGRPC":""`
+	for check, want := range map[string]int{`{` + unused + `}`: 0, `{` + unused + `,"TTL":"1m"}`: 1} {
+		sidecar := `"Connect":{"SidecarService":{"Check":` + check + `}}`
+		d, _, err := decodeService(httptest.NewRequest(put, "/", strings.NewReader(`{"Name":"web","Check":`+check+`,`+sidecar+`}`)))
+		if err == nil {
+			err = d.Validate()
+		}
+		if err != nil {
+			t.Errorf("%s: %v", check, err)
+		} else if len(d.AllChecks()) != want || len(d.Connect.SidecarService.AllChecks()) != want {
+			t.Errorf("%s: the service has %d checks and its sidecar %d, want %d", check, len(d.AllChecks()), len(d.Connect.SidecarService.AllChecks()), want)
+		}
+		body := `{"Node":"n","Service":{"Service":"web",` + sidecar + `}}`
+		if err := newAgentServer(newFakeRegistry()).unmarshalIgnoring([]byte(body), new(catalog.Register), ignoredInRequest); err != nil {
+			t.Errorf("%s: %v", body, err)
+		}
+	}
+}
+
 func TestInvalidServiceBodies(t *testing.T) {
 	s := newAgentServer(newFakeRegistry())
 	for body, want := range map[string]string{
