@@ -12,6 +12,7 @@ type WatchSet struct {
 	channels  set[<-chan struct{}]
 	keys      *keySet // nil unless the transaction watches by key; its channel is one of channels
 	abandoned <-chan struct{}
+	passive   *passiveSet // nil unless the transaction has used Passive or ValidUntil
 }
 
 // watchTrigger watches a node or leaf in a read transaction.
@@ -21,7 +22,7 @@ func (tx *Tx) watchTrigger(t *trigger) {
 	}
 }
 
-// Fired reports whether any watched data has changed. It does not wait for a change.
+// Fired reports whether any watched data has changed, or the set has Lapsed. It does not wait for a change.
 func (w *WatchSet) Fired() bool {
 	if w.keys != nil && w.keys.poll() {
 		return true
@@ -31,7 +32,7 @@ func (w *WatchSet) Fired() bool {
 			return true
 		}
 	}
-	return w.Abandoned()
+	return w.Abandoned() || w.Lapsed()
 }
 
 // Size estimates the bytes that the watches hold. It is 0 for a nil WatchSet.
@@ -46,13 +47,16 @@ func (w *WatchSet) Size() int {
 			size += len(k.key)
 		}
 	}
+	if w.passive != nil {
+		size += passiveSetSize + w.passive.watches.Size()
+	}
 	return size
 }
 
 // Abandoned reports whether a snapshot restore has replaced the watched state.
 func (w *WatchSet) Abandoned() bool { return retry.Closed(w.abandoned) }
 
-// Wait blocks until the set fires. It returns ctx.Err() if ctx ends first.
+// Wait blocks until the set fires, except that it ignores a lapse. It returns ctx.Err() if ctx ends first.
 func (w *WatchSet) Wait(ctx context.Context) error {
 	if w.keys != nil {
 		w.keys.register()

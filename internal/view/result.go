@@ -21,6 +21,9 @@ type Result struct {
 	remote *remoteOrigin   // if a server sent it
 
 	history deltaHistory
+
+	// unannounced is set if a lapse has changed the content under this index, so that waiters may hold other content.
+	unannounced bool
 }
 
 // A position orders a result among others. DESIGN.md defines the fields, and remoteOrigin.serverIndex.
@@ -55,14 +58,18 @@ func (r *Result) Fresh() bool {
 }
 
 // continueIndex keeps the index of a local result from going back. If there are waiters and the content and revision are
-// identical, the index stays, so that none wakes. A snapshot restore always raises it.
+// identical to what they hold, the index stays, so that none wakes. A snapshot restore always raises it.
 func (r *Result) continueIndex(old *Result, hasWaiters bool) {
 	if old.watch != nil && old.watch.Abandoned() {
 		r.index = max(r.index, old.index+1)
 		return
 	}
 	r.index = max(r.index, old.index)
-	if r.index == old.index || (hasWaiters && r.revision() == old.revision() && r.same(old)) {
+	switch {
+	case r.index == old.index:
+		r.unannounced = old.unannounced || (old.watch != nil && old.watch.Lapsed() && !r.same(old))
+		r.keepIndex(old)
+	case hasWaiters && !old.unannounced && r.revision() == old.revision() && r.same(old):
 		r.keepIndex(old)
 	}
 }
