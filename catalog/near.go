@@ -19,13 +19,20 @@ func sortOrigin(az acl.Authorizer, near string, named bool) string {
 }
 
 // sortByDistance orders the rows of a source by the round-trip time between their node and near. Nodes without a coordinate come
-// last. Coordinates change constantly, so each change rescans the rows; those whose distance is unchanged are reused.
+// last. Coordinates change constantly, so they wake no blocking query: the next request or change sorts the rows again. Those whose
+// distance is unchanged are reused.
 func sortByDistance[T rowset.Value](s *Service, near string, node func(T) string, source *list.Source[T]) *list.Source[T] {
 	if near == "" || s.Distance == nil {
 		return source
 	}
-	scan := source.Scan
+	scan, index := source.Scan, source.Index
 	source.Changed = nil
+	source.Index = func(tx *state.Tx, scanned []list.Span, previous uint64) uint64 {
+		if s.WatchCoordinates != nil {
+			s.WatchCoordinates(tx.Passive())
+		}
+		return index(tx, scanned, previous)
+	}
 	source.Scan = func(tx *state.Tx, span list.Span, yield list.Yield[T]) {
 		scan(tx, span, func(key string, row T, excluded error) {
 			rtt, ok := s.Distance(tx, near, node(row))

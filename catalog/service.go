@@ -24,6 +24,9 @@ type Service struct {
 	Datacenter string // default for nodes that are registered without one
 	// Distance estimates the round-trip time between two nodes; ok is false if it is unknown. Nil disables sorting by distance.
 	Distance func(tx *state.Tx, a, b string) (rtt time.Duration, ok bool)
+	// WatchCoordinates watches all that Distance reads. It may be nil if distances never change.
+	WatchCoordinates func(tx *state.Tx) uint64
+
 	Gateways Gateways      // may be nil
 	Central  CentralConfig // may be nil
 	Agents   Agents        // nil means that there are none

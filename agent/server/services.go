@@ -48,7 +48,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	checks := external.NewCoordinator(external.CoordinatorConfig{Log: node, Logger: s.Log.With("module", "agent.checks"), Metrics: s.Metrics,
 		DeregisterMin: s.Settings.Internal.DeregisterMin, RequireFeature: features.Require})
 	entries := &catalog.Service{Log: checks.ObserveRegistrations(), Datacenter: s.Settings.Node.Datacenter,
-		Distance: coordinate.Distance, Gateways: configentry.Gateways{},
+		Distance: coordinate.Distance, WatchCoordinates: coordinate.Index, Gateways: configentry.Gateways{},
 		Agents: lanAgents{s.LAN, s.Log}, Central: serviceconfig.Central{}, StrictPermissions: s.Settings.ACL.StrictPermissions,
 		RequireFeature: features.Require, PeersSupport: features.PeersSupport, Dataplane: s.Settings.Mesh.Connect.Dataplane,
 		RunsExternalChecks: func() bool { return s.Settings.ServerChecks.External.Enabled || len(checks.Leases()) > 0 }}
