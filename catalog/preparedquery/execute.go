@@ -21,7 +21,7 @@ func (m *Manager) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Respons
 	q, az := p.query, p.authorizer(az)
 	r := m.queryResponse(q)
 	r.overrideNear(e.Near)
-	near, _, err := m.resolveNear(tx, az, e, q.Service.Near)
+	near, originAt, err := m.resolveNear(tx, az, e, q.Service.Near)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -30,13 +30,14 @@ func (m *Manager) Execute(tx *state.Tx, az acl.Authorizer, e *Execute) (*Respons
 		return nil, 0, err
 	}
 	if near != "" && q.Service.Peer == "" { // a peer's nodes have no coordinates
+		at = max(at, coordinate.Index(tx.Unwatched()))
 		origin := Origin{Node: near, Coord: coordinate.Find(tx, near)}
 		r.sortByDistance(func(i int) time.Duration {
 			node := r.Nodes[i].Node.Node
 			return origin.distance(node, coordinate.Find(tx, node))
 		})
 	}
-	return r, max(p.index, at), nil
+	return r, max(p.index, at, originAt), nil
 }
 
 // A plan is the query that a request names, and the permissions that it runs with.
