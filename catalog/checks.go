@@ -95,11 +95,13 @@ func removeCheck(tx *state.Tx, c *Check) {
 func (c *Check) touch(tx *state.Tx) {
 	touch(tx, nodeChecksIndex, c.Node)
 	c.touchStatus(tx)
+	if c.ServiceID != "" || c.ServiceName != "" {
+		touchOrDrop(tx, serviceChecksIndex, c.ServiceName, checks.First(tx, "service", state.FoldKey(c.ServiceName)) != nil)
+	}
 	if c.ServiceID == "" {
 		touchServicesOn(tx, c.Node)
 		return
 	}
-	touchOrDrop(tx, serviceChecksIndex, c.ServiceName, checks.First(tx, "service", state.FoldKey(c.ServiceName)) != nil)
 	if instance := FindInstance(tx, c.Node, c.ServiceID); instance != nil {
 		instance.touch(tx)
 	}

@@ -17,7 +17,7 @@ const (
 	nodeChecksIndex = "node-checks/"
 	// serviceIndex covers the instances of a service, with their checks and nodes.
 	serviceIndex = "service/"
-	// serviceChecksIndex covers the checks of a service's instances.
+	// serviceChecksIndex covers the checks with a service's name, whether or not they belong to an instance.
 	serviceChecksIndex = "service-checks/"
 	// connectIndex covers the sidecar proxies and mesh-native instances of a service, with their checks and nodes.
 	connectIndex = "connect/"
