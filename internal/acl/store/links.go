@@ -37,7 +37,7 @@ func (s Queries) Links(tx *state.Tx, _ acl.Authorizer, q *Self) (*TokenLinks, ui
 	}
 	t := tokenByAccessor(tx, cmp.Or(q.accessor, AnonymousID))
 	unreplicated := s.service.Primary != "" && !s.service.TokenReplication
-	if t == nil || t.Expired(time.Now()) || unreplicated && !t.Local {
+	if t == nil || t.expiredIn(tx) || (unreplicated && !t.Local) {
 		return nil, 0, acl.ErrNoToken
 	}
 	tx = watchLinks(tx, &t.Grants)

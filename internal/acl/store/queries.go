@@ -111,7 +111,7 @@ func (s Queries) Token(tx *state.Tx, az acl.Authorizer, q *OneToken) (*ExpandedT
 		return nil, 0, errLookup("token")
 	}
 	t := tokenByAccessor(tx, q.AccessorID)
-	if t == nil || t.Expired(time.Now()) {
+	if t == nil || t.expiredIn(tx) {
 		return nil, 0, acl.ErrNoToken
 	}
 	tx = watchLinks(tx, &t.Grants)
@@ -139,7 +139,7 @@ func (s Queries) Self(tx *state.Tx, _ acl.Authorizer, q *Self) (*Token, uint64, 
 		return nil, 0, acl.ErrDisabled
 	}
 	t := tokenByAccessor(tx, q.accessor)
-	if q.accessor == "" || t == nil || t.Expired(time.Now()) {
+	if q.accessor == "" || t == nil || t.expiredIn(tx) {
 		return nil, 0, acl.ErrNoToken
 	}
 	return tokenResponse(watchLinks(tx, &t.Grants), t), t.linkedIndex(tx), nil
@@ -159,13 +159,13 @@ func (s Queries) Tokens(tx *state.Tx, az acl.Authorizer, q *ListTokens) ([]*Toke
 		return nil, 0, errorf("can only filter by one of policy, role, serviceName, or methodName at a time")
 	}
 	index := tx.Changed(Tokens.Name(), rulesIndex)
-	tx = tx.Unwatched()
-	found, now, open := []*Token{}, time.Now(), az.Allow(acl.ACL, "", acl.Write)
-	for t := range Tokens.All(tx) {
-		if t.Expired(now) || !q.matches(t) {
+	unwatched := tx.Unwatched()
+	found, open := []*Token{}, az.Allow(acl.ACL, "", acl.Write)
+	for t := range Tokens.All(unwatched) {
+		if !q.matches(t) || t.expiredIn(tx) {
 			continue
 		}
-		t = tokenResponse(tx, t)
+		t = tokenResponse(unwatched, t)
 		if !open {
 			t.SecretID = redactedSecret
 		}

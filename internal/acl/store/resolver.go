@@ -56,7 +56,7 @@ var (
 
 // Fresh implements acl.Revocable.
 func (r *watchedToken) Fresh() bool {
-	return !r.watch.Fired() && (r.expires.IsZero() || time.Now().Before(r.expires)) && r.ctx.Err() == nil
+	return !r.watch.Fired() && r.ctx.Err() == nil
 }
 
 // Ended implements acl.Revocable. The first call starts a goroutine, which exits when the token changes, expires or is
@@ -149,6 +149,18 @@ func (r *Resolver) authorizerOf(tx *state.Tx, t *Token) acl.TokenAuthorizer {
 	return a
 }
 
+// expiredIn is Expired for a query. The result of tx is outdated once the token expires, even if no leader deletes it.
+func (t *Token) expiredIn(tx *state.Tx) bool {
+	if t.ExpirationTime == 0 {
+		return false
+	}
+	if t.Expired(time.Now()) {
+		return true
+	}
+	tx.ValidUntil(t.ExpirationTime.Time())
+	return false
+}
+
 // token returns the unexpired token for a secret. It returns nil, nil if the anonymous token does not exist yet.
 func (r *Resolver) token(tx *state.Tx, secret string) (*Token, error) {
 	switch {
@@ -161,7 +173,7 @@ func (r *Resolver) token(tx *state.Tx, secret string) (*Token, error) {
 	}
 	t := Tokens.First(tx, "secret", state.Key(secret))
 	switch {
-	case t != nil && !t.Expired(time.Now()) && (t.Local || !r.LocalOnly):
+	case t != nil && !t.expiredIn(tx) && (t.Local || !r.LocalOnly):
 		return t, nil
 	case t == nil && !r.Secondary && BootstrapIndex(tx) == 0:
 		return nil, acl.ErrNotBootstrapped
