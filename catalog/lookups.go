@@ -92,6 +92,7 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 		if n = FindNodeByID(tx, q.Node); n == nil {
 			return result, watchIndex(tx, nodeIndex, q.Node, nodes.Name()), nil
 		}
+		watchIndex(tx, nodeIndex, q.Node) // a node with that name would take precedence
 	}
 	index := max(tx.Changed(nodeIndex+strings.ToLower(n.Node)), tx.Changed(onNodeIndex+strings.ToLower(n.Node)))
 	if !az.Allow(acl.Node, n.Node, acl.Read) {

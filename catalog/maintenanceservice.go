@@ -135,14 +135,18 @@ func (r *MaintenanceRequest) adoptable(tx *state.Tx, az acl.Authorizer) bool {
 // PendingMaintenance serves PendingMaintenanceQuery.
 func (s *Service) PendingMaintenance(tx *state.Tx, az acl.Authorizer, node *string) (PendingMaintenance, uint64, error) {
 	var p PendingMaintenance
+	index := tx.Unwatched().Changed(maintenanceRequests.Name())
 	for _, r := range MaintenanceRequestsOf(tx, *node) {
+		if r.ServiceID != "" { // the instance decides who may read the request
+			index = max(index, watchIndex(tx.Unwatched(), onNodeIndex, r.Node, instances.Name()))
+		}
 		if r.adoptable(tx, az) {
 			p.Requests = append(p.Requests, r)
 		} else if r.ServiceID != "" {
 			p.Filtered = true
 		}
 	}
-	return p, tx.Unwatched().Changed(maintenanceRequests.Name()), nil
+	return p, index, nil
 }
 
 // AckMaintenance serves AckMaintenanceMethod. The token must be able to read each request.
