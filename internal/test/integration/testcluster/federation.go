@@ -73,6 +73,22 @@ func inFederation(t *testing.T, run func(f *Federation, dir string)) {
 	})
 }
 
+// WithOtherCluster runs scenario beside a second cluster, which has the same network and settings but is not joined to c.
+func (c *Cluster) WithOtherCluster(servers int, scenario func(other *Cluster)) {
+	other := c.otherCluster(1, servers)
+	defer other.stopAgents()
+	scenario(other)
+}
+
+func (c *Cluster) otherCluster(site, servers int) *Cluster {
+	other := &Cluster{TB: c.TB, Net: c.Net, dir: c.dir, extra: c.extra, site: site}
+	for i := range servers {
+		other.Add(fmt.Sprintf("site%d-s%d", site, i+1), true, fmt.Sprintf("bootstrap_expect = %d", servers))
+	}
+	other.WaitStable()
+	return other
+}
+
 // running returns the datacenters that have a running server.
 func (f *Federation) running() []*Cluster {
 	return slices.DeleteFunc(slices.Clone(f.All), func(c *Cluster) bool { return len(c.servers()) == 0 })

@@ -18,19 +18,8 @@ import (
 // twoClusters runs two unconnected clusters. In these tests, each calls the other "far".
 func twoClusters(t *testing.T, servers int, test func(acceptor, dialer *Cluster)) {
 	Run(t, servers, 0, "ports { grpc_tls = 8503 }", func(a *Cluster) {
-		b := a.otherCluster(1, servers)
-		defer b.stopAgents()
-		test(a, b)
+		a.WithOtherCluster(servers, func(b *Cluster) { test(a, b) })
 	})
-}
-
-func (c *Cluster) otherCluster(site, servers int) *Cluster {
-	other := &Cluster{TB: c.TB, Net: c.Net, dir: c.dir, extra: c.extra, site: site}
-	for i := range servers {
-		other.Add(fmt.Sprintf("site%d-s%d", site, i+1), true, fmt.Sprintf("bootstrap_expect = %d", servers))
-	}
-	other.WaitStable()
-	return other
 }
 
 func (c *Cluster) atLeader(method, path, body string) string {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"lictor/catalog"
+	"lictor/catalog/summary"
 )
 
 const absentID = "99999999-9999-4999-8999-999999999999"
@@ -54,13 +55,7 @@ func (d *datacenter) arguments(typ reflect.Type) []reflect.Value {
 	if typ.Kind() != reflect.Struct {
 		return all
 	}
-	with := func(args reflect.Value, f reflect.StructField, value any) reflect.Value {
-		changed := reflect.New(typ).Elem()
-		changed.Set(args)
-		changed.FieldByIndex(f.Index).Set(reflect.ValueOf(value).Convert(f.Type))
-		return changed
-	}
-	fields := slices.DeleteFunc(reflect.VisibleFields(typ), func(f reflect.StructField) bool { return !f.IsExported() })
+	fields := fieldsOf(typ)
 	for _, f := range fields {
 		if values := d.subjects(f.Name); values != nil && f.Type.Kind() == reflect.String {
 			var combined []reflect.Value
@@ -83,4 +78,100 @@ func (d *datacenter) arguments(typ reflect.Type) []reflect.Value {
 		}
 	}
 	return all
+}
+
+// variants returns further values for a field, with which a query takes other paths. The server refuses some of them.
+func (d *datacenter) variants(f reflect.StructField) []any {
+	switch zero := reflect.Zero(f.Type); {
+	case zero.CanInt() || zero.CanUint():
+		return []any{1}
+	case zero.Kind() == reflect.Bool:
+		return []any{true}
+	}
+	switch f.Name {
+	case "Name":
+		return []any{"nearest", "by-address", "expiring", "imported", "far"}
+	case "Node":
+		return []any{clientName, "far-0", nodeID}
+	case "Near":
+		return []any{"node-1", "node-0"}
+	case "Peer":
+		return []any{"far"}
+	case "Tags":
+		return []any{catalog.ListOf("v1")}
+	case "NodeMeta":
+		return []any{catalog.PairsOf(map[string]string{"rack": "1"})}
+	case "Filter":
+		return []any{`Node != "node-1"`, `Port != 81`, `ServicePort != 81`, `Service.Port != 81`, `Name != "web"`, `SourceName != "ghost"`, `Service != "ghost"`}
+	case "IP":
+		return []any{"10.1.0.1"}
+	case "Agent":
+		return []any{"node-1"}
+	case "Datacenter":
+		return []any{"dc2"}
+	case "Segment":
+		return []any{"alpha"}
+	case "Policy", "Role":
+		return []any{d.ids[2], d.ids[3]}
+	case "Kind":
+		return []any{"connect-proxy", "ingress-gateway", "service-resolver"}
+	case "AuthMethod":
+		return []any{"web"}
+	case "List":
+		return []any{"instances", "proxies", "tags", "upstreams"}
+	case "Page":
+		return []any{summary.PageRequest{Limit: 1}}
+	case "Sort":
+		return []any{"-node"}
+	case "Status":
+		return []any{"passing"}
+	case "Type":
+		return []any{catalog.Transition}
+	case "On":
+		return []any{catalog.ListOf("node-0")}
+	}
+	return nil
+}
+
+// variedArguments is arguments, and also each variant of each field, set in the first arguments that the server accepts, or else alone.
+func (d *datacenter) variedArguments(typ reflect.Type, accepts func(reflect.Value) bool) []reflect.Value {
+	all := d.arguments(typ)
+	if typ.Kind() == reflect.String {
+		node := reflect.New(typ).Elem()
+		node.SetString(clientName)
+		return append(all, node)
+	}
+	base := all[max(0, slices.IndexFunc(all, accepts))]
+	for _, f := range fieldsOf(typ) {
+		for _, value := range d.variants(f) {
+			args := with(base, f, value)
+			if ip, ok := typ.FieldByName("IP"); ok && f.Name == "Name" { // for a prepared query that sorts by it
+				args = with(args, ip, "10.1.0.1")
+			}
+			if latest, ok := typ.FieldByName("Latest"); ok && (f.Name == "Failing" || f.Name == "On") {
+				args = with(args, latest, true)
+			}
+			if !accepts(args) {
+				args = with(reflect.New(typ).Elem(), f, value)
+			}
+			all = append(all, args)
+		}
+	}
+	return all
+}
+
+// fieldsOf returns the exported fields of a struct, including embedded ones, and nil for another type.
+func fieldsOf(typ reflect.Type) []reflect.StructField {
+	if typ.Kind() != reflect.Struct {
+		return nil
+	}
+	return slices.DeleteFunc(reflect.VisibleFields(typ), func(f reflect.StructField) bool { return !f.IsExported() || f.Anonymous })
+}
+
+// with returns a copy of args with one field changed.
+func with(args reflect.Value, f reflect.StructField, value any) reflect.Value {
+	changed := reflect.New(args.Type()).Elem()
+	changed.Set(args)
+	changed.FieldByIndex(f.Index).Set(reflect.ValueOf(value).Convert(f.Type))
+	return changed
 }

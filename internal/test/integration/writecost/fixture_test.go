@@ -88,11 +88,19 @@ func (d *datacenter) addService(node, name string) (ids []string) {
 	}
 }
 
-// load fills the datacenter. "web" runs on every node, and each node has another service.
-func (d *datacenter) load(nodes int) {
+func (d *datacenter) awaitSetup() {
 	d.Eventually("the ACL system and the CA", func() bool {
 		return d.server.Request("GET", "/v1/acl/token/self", "").OK() && d.server.Request("GET", "/v1/agent/connect/ca/leaf/web", "").OK()
 	})
+}
+
+func (d *datacenter) export(service string) {
+	d.do("PUT /v1/config", `{"Kind": "exported-services", "Name": "default", "Services": [{"Name": %q, "Consumers": [{"Peer": "far"}]}]}`, service)
+}
+
+// load fills the datacenter. "web" runs on every node, and each node has another service.
+func (d *datacenter) load(nodes int) {
+	d.awaitSetup()
 	d.do("PUT /v1/acl/token", `{"SecretID": %q, "Policies": [{"Name": "global-management"}]}`, watcherToken)
 	d.do("PUT /v1/kv-history/settings/", `{"MaxRevisions": 5}`)
 	for i := range nodes {
@@ -112,5 +120,5 @@ func (d *datacenter) load(nodes int) {
 	d.register("node-0", "mesh-gateway", "passing", `"Port": 443, "Kind": "mesh-gateway"`)
 	d.do("PUT /v1/config", `{"Kind": "terminating-gateway", "Name": "gateway", "Services": [{"Name": "web"}]}`)
 	d.do("POST /v1/peering/token", `{"PeerName": "far", "Mesh": true}`)
-	d.do("PUT /v1/config", `{"Kind": "exported-services", "Name": "default", "Services": [{"Name": "web", "Consumers": [{"Peer": "far"}]}]}`)
+	d.export("web")
 }

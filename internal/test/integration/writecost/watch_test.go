@@ -3,7 +3,7 @@ package writecost
 import (
 	"context"
 	"fmt"
-	"math"
+	"net"
 	"reflect"
 	"strings"
 	"sync/atomic"
@@ -19,10 +19,17 @@ type connection struct {
 	pool *rpc.Pool
 }
 
+// connect returns a connection. The caller must stop its pool.
+func (d *datacenter) connect() connection {
+	host := d.Net.Host("10.0.9.1")
+	dial := func(ctx context.Context, to rpc.Target) (net.Conn, error) { return host.Dial(ctx, to.Address) }
+	return connection{d, rpc.NewPool(rpc.PoolConfig{Dial: dial})}
+}
+
 func (c connection) target() rpc.Target { return rpc.Target{Address: c.server.Addr + ":8300"} }
 
-func (c connection) fetch(q view.Request) (p view.Response, err error) {
-	reply, err := c.pool.Call(c.Context(), c.target(), rpc.Header{Token: watcherToken}, router.FetchMethod, c.encode(&q))
+func (c connection) fetch(token string, q view.Request) (p view.Response, err error) {
+	reply, err := c.pool.Call(c.Context(), c.target(), rpc.Header{Token: token}, router.FetchMethod, c.encode(&q))
 	if err == nil {
 		err = rpc.Decode(reply, &p)
 	}
@@ -63,7 +70,7 @@ func (c connection) openWatch(ctx context.Context, query string, args reflect.Va
 	for i, id := range c.ids {
 		w.label = strings.ReplaceAll(w.label, id, fmt.Sprint("ID ", i))
 	}
-	if _, err := c.fetch(w.request); err != nil {
+	if _, err := c.fetch(watcherToken, w.request); err != nil {
 		return nil, err
 	}
 	q := w.request
@@ -85,32 +92,20 @@ func (c connection) openWatch(ctx context.Context, query string, args reflect.Va
 // observe returns the cost since its last call. Each evaluation has a new version.
 func (w *watch) observe() cost {
 	c := cost{bytes: w.received.Swap(0)}
-	c.evaluated, c.changed = w.update(w.version)
-	return c
-}
-
-// isOutdated evaluates the query again, and reports whether the server had an outdated result. A server does that for a caller that holds
-// a newer version than its own.
-func (w *watch) isOutdated() bool {
-	_, changed := w.update(view.Version{Server: w.version.Server, Seq: math.MaxUint64})
-	return changed
-}
-
-func (w *watch) update(cached view.Version) (evaluated, changed bool) {
 	q := w.request
-	q.CachedVersion = cached
-	p, err := w.fetch(q)
+	q.CachedVersion = w.version
+	p, err := w.fetch(watcherToken, q)
 	if err != nil {
 		w.Fatalf("%s %s: %v", q.Query, w.label, err)
 	}
 	if p.Unchanged {
-		return false, false
+		return c
 	}
 	result := reflect.New(w.reply).Interface()
 	if err := rpc.Decode(p.Body, result); err != nil {
 		w.Fatal(err)
 	}
-	changed = !reflect.DeepEqual(result, w.result)
+	c.evaluated, c.changed = true, !reflect.DeepEqual(result, w.result)
 	w.version, w.result = p.Version, result
-	return true, changed
+	return c
 }

@@ -3,7 +3,6 @@ package writecost
 import (
 	"context"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -26,12 +25,17 @@ const (
 // A cell is one watch under one write.
 type cell struct{ query, arguments, write string }
 
-// openWatches streams each query with all arguments that the server accepts.
-func (c connection) openWatches(ctx context.Context) (watches []*watch) {
+// queryTypes returns the types of all of a server's queries by name.
+func queryTypes() map[string]rpc.Types {
 	views := view.New(view.Config{})
 	defer views.Stop()
 	server.DeclareQueries(views)
-	for query, types := range views.Types() {
+	return views.Types()
+}
+
+// openWatches streams each query with all arguments that the server accepts.
+func (c connection) openWatches(ctx context.Context) (watches []*watch) {
+	for query, types := range queryTypes() {
 		before := len(watches)
 		var refusal error
 		for _, args := range c.arguments(types.Args) {
@@ -55,12 +59,11 @@ func measure(t *testing.T, nodes int) map[cell]cost {
 		d := &datacenter{Cluster: cluster, server: cluster.Leader()}
 		d.load(nodes)
 		d.Sleep(time.Minute)
-		host := d.Net.Host("10.0.9.1")
-		pool := rpc.NewPool(rpc.PoolConfig{Dial: func(ctx context.Context, to rpc.Target) (net.Conn, error) { return host.Dial(ctx, to.Address) }})
-		defer pool.Stop()
+		conn := d.connect()
+		defer conn.pool.Stop()
 		ctx, cancel := context.WithCancel(d.Context())
 		defer cancel()
-		watches := connection{d, pool}.openWatches(ctx)
+		watches := conn.openWatches(ctx)
 		d.Sleep(settleTime)
 		for _, w := range watches {
 			w.observe()
@@ -70,7 +73,7 @@ func measure(t *testing.T, nodes int) map[cell]cost {
 			d.Sleep(settleTime)
 			for _, w := range watches {
 				c := w.observe()
-				if (c.changed && c.bytes == 0) || (nodes == smallSize && !c.evaluated && w.isOutdated()) {
+				if c.changed && c.bytes == 0 {
 					d.Errorf("missed wake-up: %s %s after %s", w.request.Query, w.label, write.name)
 				}
 				costs[cell{w.request.Query, w.label, write.name}] = c

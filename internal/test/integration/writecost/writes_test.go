@@ -1,5 +1,7 @@
 package writecost
 
+import "encoding/json"
+
 // A write changes one object. Its name is its kind, then what it does.
 type write struct {
 	name  string
@@ -71,5 +73,53 @@ func relatedWrites() []write {
 		{"proxy-defaults created", request("PUT /v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}}`)},
 		{"session of node-0 created", request("PUT /v1/session/create", `{"Node": "node-0", "NodeChecks": []}`)},
 		{"node of web deleted", request("PUT /v1/catalog/deregister", `{"Node": "node-0"}`)},
+	}
+}
+
+// irregularWrites returns writes to the data of loadIrregular, to discovery chains and in the peer.
+func irregularWrites(far *datacenter) []write {
+	return []write{
+		{"coordinate of web changed", func(d *datacenter) { d.setCoordinate("node-1", 0.9) }},
+		// The first evaluation after the unrelated writes has a higher index anyway, so only a second change shows whether this input moves it.
+		{"coordinate of web changed back", func(d *datacenter) { d.setCoordinate("node-1", 0.1) }},
+		{"named check changed", func(d *datacenter) { d.setNamedCheck("critical") }},
+		{"named check deleted", request("PUT /v1/catalog/deregister", `{"Node": "node-1", "CheckID": "named"}`)},
+		{"node check created", request("PUT /v1/catalog/register", `{"Node": "node-2", "SkipNodeUpdate": true, "Check": {"Name": "disk", "Status": "warning"}}`)},
+		{"origin's address moved", request("PUT /v1/catalog/register", `{"Node": "node-1", "Address": "10.1.0.9", "NodeMeta": {"rack": "1"}}`)},
+		{"origin's address taken", request("PUT /v1/catalog/register", `{"Node": "identified", "ID": "`+nodeID+`", "Address": "10.1.0.1"}`)},
+		{"node named like an ID created", request("PUT /v1/catalog/register", `{"Node": "`+nodeID+`", "Address": "10.1.1.2"}`)},
+		{"tag of web added", func(d *datacenter) { d.register("node-1", "web", "passing", `"Port": 80, "Tags": ["v1"]`) }},
+		{"maintenance requested", request("PUT /v1/catalog/maintenance/"+clientName+"?service=web&enable=true", "")},
+		{"instance in maintenance renamed",
+			request("PUT /v1/catalog/register", `{"Node": "`+clientName+`", "SkipNodeUpdate": true, "Service": {"ID": "web", "Service": "hidden"}}`)},
+		{"policy of a query's token changed", func(d *datacenter) {
+			var policy struct{ ID string }
+			if err := json.Unmarshal([]byte(d.server.Get("/v1/acl/policy/name/narrow")), &policy); err != nil {
+				d.Fatal(err)
+			}
+			d.do("PUT /v1/acl/policy/"+policy.ID, `{"Name": "narrow", "Rules": %q}`, narrowRules+` node "node-0" { policy = "read" }`)
+		}},
+		{"protocol of web changed", request("PUT /v1/config", `{"Kind": "service-defaults", "Name": "web", "Protocol": "http"}`)},
+		{"splitter of web created",
+			request("PUT /v1/config", `{"Kind": "service-splitter", "Name": "web", "Splits": [{"Weight": 50}, {"Weight": 50, "Service": "ghosts"}]}`)},
+		{"split target redirected", request("PUT /v1/config", `{"Kind": "service-resolver", "Name": "ghosts", "Redirect": {"Service": "web"}}`)},
+		{"splitter of web deleted", request("DELETE /v1/config/service-splitter/web", "")},
+		{"redirect deleted", request("DELETE /v1/config/service-resolver/ghosts", "")},
+		{"failover to the peer created",
+			request("PUT /v1/config", `{"Kind": "service-resolver", "Name": "front", "Failover": {"*": {"Targets": [{"Service": "web", "Peer": "far"}]}}}`)},
+		{"failover to the peer deleted", request("DELETE /v1/config/service-resolver/front", "")},
+		{"CA rotated", request("PUT /v1/connect/ca/configuration", `{"Provider": "consul", "Config": {"PrivateKeyType": "ec", "PrivateKeyBits": 384}}`)},
+		{"imported check changed", func(*datacenter) { far.register("far-0", "web", "warning", `"Port": 80`) }},
+		{"imported instance changed", func(*datacenter) { far.register("far-0", "web", "warning", `"Port": 81, "Tags": ["v1"]`) }},
+		{"imported node changed", func(*datacenter) {
+			far.do("PUT /v1/catalog/register", `{"Node": "far-0", "Address": "10.2.0.1", "NodeMeta": {"rack": "1"}}`)
+		}},
+		{"peer's gateway changed", func(*datacenter) {
+			far.register("far-0", "mesh-gateway", "passing", `"Port": 444, "Kind": "mesh-gateway"`)
+		}},
+		{"import withdrawn", func(*datacenter) { far.export("ghost") }},
+		{"import restored", func(*datacenter) { far.export("web") }},
+		{"export changed", func(d *datacenter) { d.export("front") }},
+		{"peering deleted", request("DELETE /v1/peering/far", "")},
 	}
 }
