@@ -300,6 +300,9 @@ func TestServiceThatIsSentBackTwice(t *testing.T) {
 		"set both addresses":           {nil, map[string]any{"TaggedAddresses": both("192.0.2.1")}, both("192.0.2.1")},
 		"replace both without a hash": {map[string]any{"TaggedAddresses": both("192.0.2.1")},
 			map[string]any{"TaggedAddresses": both("192.0.2.2"), "ContentHash": ""}, both("192.0.2.2")},
+		"set the LAN address with an outdated hash": {nil,
+			map[string]any{"TaggedAddresses": tags{"lan_ipv4": at("192.0.2.1"), "wan_ipv4": at("10.0.0.1")}, "ContentHash": "outdated"},
+			tags{"lan_ipv4": at("192.0.2.1"), "wan_ipv4": at("10.0.0.1")}},
 		"set one without a hash": {nil, map[string]any{"TaggedAddresses": tags{"lan_ipv4": at("192.0.2.1")}, "ContentHash": ""},
 			tags{"lan_ipv4": at("192.0.2.1"), "wan_ipv4": at("10.0.0.1")}},
 	} {

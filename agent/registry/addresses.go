@@ -47,13 +47,19 @@ func (s ReadService) isDerived(tag string, stored *catalog.Instance) bool {
 	if sent[tag] == current {
 		return true
 	}
-	if address, ok := stored.TaggedAddresses[tag]; ok && address != current {
-		return false // this service sets the tag explicitly
+	isExplicit := func(tag string) bool {
+		address, ok := stored.TaggedAddresses[tag]
+		return ok && address != current
+	}
+	if isExplicit(tag) {
+		return false
 	}
 	// The service may have moved since the read, as when a move is sent twice. Its earlier address is then in the lan_ tag.
 	_, family, _ := strings.Cut(tag, "_")
+	lan, wan := "lan_"+family, "wan_"+family
 	if s.Outdated == nil {
-		return sent["lan_"+family] == sent["wan_"+family]
+		return sent[lan] == sent[wan]
 	}
-	return sent[tag] == sent["lan_"+family] && s.Outdated(stored)
+	// Both tags are derived from one address, so they differ only if the client has set one of them.
+	return (sent[lan] == sent[wan] || (tag == lan && isExplicit(wan))) && s.Outdated(stored)
 }
