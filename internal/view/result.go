@@ -80,13 +80,13 @@ func (r *Result) keepIndex(old *Result) { r.index, r.changed = old.index, old.ch
 // continueRemoteIndex is continueIndex for a result from a server. If the server's index is not above old's, as after a restore or
 // on a lagging server, the index rises only if the content differs. With waiters the content always decides: permissions may have
 // changed at an equal server index, and equal content at a higher one must wake no blocking query. The exception is a summary,
-// whose index rises with the server's.
+// whose index rises with the server's. A new order at an equal server index, as for ?near, wakes no waiter, as on the server.
 func (r *Result) continueRemoteIndex(old *Result, hasWaiters bool) {
 	serverIsAhead := r.remote.serverIndex > old.index
 	switch {
 	case r.revisedSince(old):
 		r.index = max(r.index, old.index+1)
-	case !hasWaiters && r.remote.serverIndex == old.remote.serverIndex:
+	case r.remote.serverIndex == old.remote.serverIndex && (!hasWaiters || r.sameRows(old)):
 		r.keepIndex(old)
 	case !hasWaiters && serverIsAhead:
 		// The server's index stands, without the cost of a comparison.
@@ -130,6 +130,14 @@ func (r *Result) same(old *Result) bool {
 	a, err := old.JSON()
 	b, err2 := r.JSON()
 	return err == nil && err2 == nil && bytes.Equal(a, b) && sameOmitted(r.fullValue(), old.fullValue())
+}
+
+// sameRows reports whether both results are lists that differ at most in their order.
+func (r *Result) sameRows(old *Result) bool {
+	if r.list == nil || old.list == nil {
+		return false
+	}
+	return r.content == old.content || (r.Filtered() == old.Filtered() && r.list.rows().SameValues(old.list.rows()))
 }
 
 // sameOmitted compares the top-level fields that JSON omits, such as whether a prepared query fails over. a and b have the

@@ -2,6 +2,7 @@ package rowset
 
 import (
 	"crypto/sha256"
+	"encoding/binary"
 
 	"github.com/tinylib/msgp/msgp"
 
@@ -19,6 +20,29 @@ func (e *canonicalEncoder) encode(r *Row) (_ []byte, err error) {
 	}
 	e.canonical, err = state.AppendCanonical(msgp.AppendString(e.canonical[:0], r.Key), e.packed)
 	return e.canonical, err
+}
+
+// SameValues reports whether both sets show the same values, under any keys and thus in any order.
+func (s *Set) SameValues(other *Set) bool {
+	if s.Len() != other.Len() {
+		return false
+	}
+	var encoder canonicalEncoder
+	var sums [2]uint64
+	for c := range s.Diff(other) {
+		for side, r := range [2]*Row{c.Old, c.New} {
+			if r == nil {
+				continue
+			}
+			encoded, err := encoder.encode(&Row{Value: r.Value})
+			if err != nil {
+				return false
+			}
+			hash := sha256.Sum256(encoded)
+			sums[side] += binary.BigEndian.Uint64(hash[:])
+		}
+	}
+	return sums[0] == sums[1]
 }
 
 // ChunkDigests returns the concatenated SHA-256 hashes of the chunks, without excluded rows. Unlike Digest, it is collision-resistant, but
