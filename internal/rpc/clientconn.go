@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lictor/internal/foundation/fairqueue"
@@ -28,6 +29,8 @@ type clientConn struct {
 	entry *poolEntry
 	link  *link
 	args  *fairqueue.Semaphore // bytes of large arguments in flight
+
+	fragments atomic.Uint32 // counts the frames of large responses; see WithCongestion
 
 	mu          sync.Mutex // guards the fields below
 	calls       map[uint64]*pendingCall
@@ -96,6 +99,7 @@ func (c *clientConn) call(ctx context.Context, h *requestHeader, args []byte) ([
 	if err != nil {
 		return nil, err
 	}
+	fragments := c.fragments.Load()
 	receipt, err := c.link.queue.sendRequest(ctx, frame{kind: kindCall, call: id, payload: args}, h, sequential)
 	if errors.Is(err, errConnUnusable) && c.unregister(id) {
 		return nil, errConnUnusable
@@ -105,6 +109,9 @@ func (c *clientConn) call(ctx context.Context, h *requestHeader, args []byte) ([
 	case <-pending.done:
 	case <-ctx.Done():
 		if c.cancel(id) {
+			if c.fragments.Load() != fragments {
+				noteCongestion(ctx)
+			}
 			return nil, ctx.Err()
 		}
 		<-pending.done // The result is being delivered.
@@ -211,6 +218,9 @@ func (c *clientConn) receive(f frame) error {
 	}
 	if f.kind < kindReply || f.kind > kindRefuse || f.call == 0 {
 		return errFrame
+	}
+	if f.more {
+		c.fragments.Add(1)
 	}
 	last := f.kind != kindItem && (f.kind != kindReply || !f.more)
 	c.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/retry"
+	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
 
@@ -86,15 +87,16 @@ func (e *remoteEntry) fetchUntilOutage(ctx context.Context, opts *Options) outco
 	return out
 }
 
-// probe reports whether a server responds in time to a request that needs a read barrier but no evaluation. It always takes that
-// time, which limits the rate of probes.
+// probe reports whether a server responds in time to a request that needs a read barrier but no evaluation, or is still sending a
+// large response. It always takes that time, which limits the rate of probes.
 func (e *remoteEntry) probe(ctx context.Context, mode state.ReadOptions) bool {
 	ctx, cancel := context.WithTimeout(ctx, outageWait-outagePoll)
 	defer cancel()
+	ctx, congested := rpc.WithCongestion(ctx)
 	req := e.newRequest(mode, &basis{})
 	req.BarrierOnly, req.Header.Repeat, req.MaxSize = true, true, fairqueue.FreeBytes
 	_, err := e.views.Source.Fetch(ctx, req)
-	responded := err == nil || (ctx.Err() == nil && !isTransient(err))
+	responded := err == nil || congested() || (ctx.Err() == nil && !isTransient(err))
 	<-ctx.Done()
 	return responded
 }

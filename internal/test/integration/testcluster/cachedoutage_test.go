@@ -1,6 +1,8 @@
 package testcluster
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -137,5 +139,25 @@ func TestStaleIfErrorFallsBackAfterTwoSeconds(t *testing.T) {
 		c.Sleep(10 * time.Second)
 		expect("no quorum", server, "HIT")
 		expect("no quorum", client, "HIT")
+	})
+}
+
+// The probe for an outage waits behind the large response, as it does in the buffers of a real connection.
+func TestStaleIfErrorWaitsForASlowLink(t *testing.T) {
+	t.Parallel()
+	const path, header = "/v1/health/service/web?cached", "max-age=0, stale-if-error=600"
+	Run(t, 1, 1, "", func(c *Cluster) {
+		server, client := c.Leader(), c.Node("c1")
+		client.timedRead(path, header)
+		random, tag := rand.NewChaCha8([32]byte{}), make([]byte, 20<<10)
+		for i := range 30 {
+			_, _ = random.Read(tag) // so that the response cannot be compressed
+			server.putOK("/v1/catalog/register", fmt.Sprintf(`{"Node": "n%d", "Address": "10.9.0.1", "Service": {"Service": "web", "Tags": ["%x"]}}`, i, tag))
+		}
+		c.Net.Throttle(server.Addr, 64<<10)
+		defer c.Net.Throttle(server.Addr, 0)
+		if a, took := client.timedRead(path, header); !strings.Contains(a.Body, `"n29"`) || took < 4*time.Second {
+			t.Errorf("want the fresh result after a slow transfer, got %d %.200s after %s", a.Status, a.Body, took)
+		}
 	})
 }
