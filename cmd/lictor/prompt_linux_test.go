@@ -25,6 +25,9 @@ kill $!
 echo "got $answer"
 `
 
+// pager stops its process group once the file "page" exists, as the kernel does when a pager reads the terminal from the background.
+const pager = `{ until [ -e page ]; do sleep 0.05; done; (trap '' TTIN; kill -TTIN 0; echo paging > /dev/tty); cat; }`
+
 // A shellSession is a shell script with job control, which runs on a pseudo-terminal.
 type shellSession struct {
 	*testImage
@@ -142,6 +145,12 @@ func TestJobPromptsOnTheTerminal(t *testing.T) {
 		"lost lock": {noJobControl + lock, func(s *shellSession) { s.see("Password:"); destroyHolder(s, cl) }, 1},
 		"lost lock in the background": {lock + " &\nwait $!", func(s *shellSession) {
 			s.see("waiting for the terminal")
+			destroyHolder(s, cl)
+		}, 1},
+		"lost lock beside a pager": {"set -o pipefail; " + lock + " | " + pager, func(s *shellSession) {
+			s.see("Password:")
+			s.write("page", "")
+			s.see("paging")
 			destroyHolder(s, cl)
 		}, 1},
 		"watch": {noJobControl + "lictor watch -type=key -key=watched . ./job", func(s *shellSession) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"syscall"
 	"time"
 
@@ -24,6 +25,8 @@ type terminalJob struct {
 	pid    int         // also the ID of the child's process group
 	wanted bool        // the child is stopped until it gets the terminal
 	modes  *term.State // from before the child first got the terminal
+
+	stops chan os.Signal // takes the signals that would stop this process; nobody reads it
 }
 
 // waitOnTerminal waits for the child, and lends it the controlling terminal, if any, when it needs it.
@@ -36,7 +39,8 @@ func (ch *Child) waitOnTerminal(c *Console) error {
 		return ch.group.Wait()
 	}
 	defer syscall.Close(tty)
-	job := &terminalJob{tty: tty, pid: ch.group.Cmd.Process.Pid}
+	job := &terminalJob{tty: tty, pid: ch.group.Cmd.Process.Pid, stops: make(chan os.Signal, 1)}
+	defer signal.Stop(job.stops)
 	status, err := job.wait(c)
 	if job.reclaim() && status.Signaled() {
 		if job.modes != nil {
@@ -112,6 +116,8 @@ func (j *terminalJob) lend() bool {
 	}
 	if j.modes == nil {
 		j.modes, _ = term.GetState(j.tty) // nil if that fails
+		// The kernel stops this whole group when a pager in it uses the terminal. This process must still notice a lost lock.
+		signal.Notify(j.stops, syscall.SIGTTIN, syscall.SIGTTOU)
 	}
 	if unix.IoctlSetPointerInt(j.tty, unix.TIOCSPGRP, j.pid) != nil {
 		return false
@@ -130,5 +136,6 @@ func (j *terminalJob) reclaim() bool {
 	// process does it, with its signals blocked, before its exec fails.
 	attributes := &syscall.SysProcAttr{Foreground: true, Pgid: syscall.Getpgrp(), Ctty: j.tty}
 	_, _ = syscall.ForkExec(os.DevNull, []string{os.DevNull}, &syscall.ProcAttr{Sys: attributes})
+	_ = syscall.Kill(0, syscall.SIGCONT) // a pager may have been stopped meanwhile
 	return true
 }
