@@ -10,5 +10,10 @@ func notesOf0100() []area {
 			{"closed-output", before, nil,
 				"If a script ends the agent by closing its output, as `lictor agent -dev | grep -m1 running` does, stop the agent with a signal instead."},
 		}},
+		{"HTTP API", []note{
+			{"near-on-older-clients", during, nil,
+				"If blocking queries use `?near`, upgrade their client agents soon after the servers. " +
+					"On an older client agent, such a query can return whenever network coordinates change."},
+		}},
 	}
 }
