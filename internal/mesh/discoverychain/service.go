@@ -78,7 +78,7 @@ func (s Service) Get(tx *state.Tx, az acl.Authorizer, q *Request) (configentry.D
 	if trustDomain == "" {
 		return configentry.Document{}, 0, ca.ErrDisabled
 	}
-	index := max(configentry.KindsIndex(tx, Kinds()...), tx.Unwatched().Changed(ca.AuthorityTable.Name()))
+	index := configentry.KindsIndex(tx, Kinds()...)
 	chain, err := Compile(configentry.NewLookup(tx), req, trustDomain)
 	if err != nil {
 		return configentry.Document{}, 0, err
