@@ -111,7 +111,9 @@ func (g meshGateway) addImports() {
 		owners[s.SNI] = s.Peer
 		c := g.edsCluster(s.SNI, connectTimeout(g.config.ConnectTimeoutMs))
 		c.UpstreamConnectionOptions = g.remoteKeepalive()
-		g.addLimitedCluster(c, s.Gateways, false)
+		source := endpointSource{Target: proxystate.Target{Instances: s.Gateways}}
+		ejectHalfOfGateways(c, &source)
+		g.addSourceCluster(g.withLimits(c), source)
 	}
 }
 
