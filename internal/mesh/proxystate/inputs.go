@@ -10,6 +10,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/serviceconfig"
+	"lictor/internal/peering/peermesh"
 	"lictor/internal/rpc"
 	"lictor/internal/view"
 )
@@ -108,8 +109,13 @@ func (b *builder) jwtProviders(service string) map[string]*configentry.Provider 
 	return query(b, configentry.ListQuery, list, entriesByName[configentry.Provider]).optional()
 }
 
-// endpoints adds the instances of a service, or a datacenter's mesh gateways, to Snapshot.Endpoints and returns them.
+// endpoints adds the instances of a service, or the mesh gateways of a datacenter or peer, to Snapshot.Endpoints and returns them.
 func (b *builder) endpoints(key EndpointKey) []*catalog.Entry {
+	if key.MeshGateways && key.Peer != "" {
+		r := query(b, peermesh.GatewaysQuery, key.Peer, fromJSON[[]*catalog.Entry])
+		r.former = nil // ACLs filter nothing out of this result
+		return b.setEndpoints(key, r)
+	}
 	if key.MeshGateways {
 		req := summary.DumpRequest{Kind: catalog.MeshGatewayKind, UseKind: true, NoGateways: true}
 		return b.setEndpoints(key, queryIn(b, key.Datacenter, summary.ServiceDumpQuery, req, func(d summary.Dump) ([]*catalog.Entry, error) { return d.Entries, nil }))

@@ -66,7 +66,7 @@ func (b *builder) buildGatewayPeering() {
 	}
 	for _, peer := range b.peers() {
 		key := EndpointKey{Datacenter: b.Datacenter, Peer: peer.Name, MeshGateways: true}
-		b.setEndpoints(key, query(b, peermesh.GatewaysQuery, peer.Name, fromJSON[[]*catalog.Entry]))
+		b.endpoints(key)
 		for _, name := range b.imports() {
 			if name.Peer == peer.Name && peer.Trust != nil {
 				state.Imports = append(state.Imports, ImportedService{peer.Name, peer.Trust.SNI(name.Service), key})

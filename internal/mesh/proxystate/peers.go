@@ -111,6 +111,10 @@ func (b *builder) problemf(format string, args ...any) {
 func (b *builder) locatePeerTarget(p *PeerTarget, t *discoverychain.Target) Target {
 	target := Target{Peer: p, Instances: EndpointKey{Datacenter: b.Datacenter, Peer: p.Name, Service: t.Service, Connect: true}}
 	b.endpoints(target.Instances)
+	if configentry.IsL7(p.Protocol) {
+		target.PeerGateways = EndpointKey{Datacenter: b.Datacenter, Peer: p.Name, MeshGateways: true}
+		b.endpoints(target.PeerGateways)
+	}
 	if t.MeshGateway.Mode == "local" {
 		target.Gateways = EndpointKey{Datacenter: b.Datacenter, MeshGateways: true}
 		b.endpoints(target.Gateways)

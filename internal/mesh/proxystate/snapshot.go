@@ -89,6 +89,9 @@ type Target struct {
 	Instances EndpointKey // Subset.Filter is applied, Subset.OnlyPassing is not
 	// Gateways is non-zero if traffic goes through mesh gateways. Use their WAN addresses if they are in another datacenter.
 	Gateways EndpointKey
+	// PeerGateways is non-zero for an imported HTTP service, which may have a router. It has the gateways of Instances with their own
+	// health. In Instances, they are also critical while the default route is.
+	PeerGateways EndpointKey
 	// Passthrough lists the sorted addresses of the instances with DialedDirectly, in transparent mode. An address appears
 	// once per snapshot.
 	Passthrough []string

@@ -208,7 +208,7 @@ func (c *configuration) generateEndpoints(previous *proxystate.Snapshot) error {
 		}
 		partial.Upstreams = slices.DeleteFunc(slices.Clone(partial.Upstreams), func(u *proxystate.Upstream) bool {
 			for _, t := range u.Targets {
-				if !unchanged(t.Instances) || !unchanged(t.Gateways) {
+				if !unchanged(t.Instances) || !unchanged(t.Gateways) || !unchanged(t.PeerGateways) {
 					return false
 				}
 			}

@@ -52,6 +52,9 @@ func (a Authorizer) EndpointKeys() (keys []proxystate.EndpointKey) {
 		if !source.isDirect() {
 			keys = append(keys, source.Gateways)
 		}
+		if source.PeerGateways != (proxystate.EndpointKey{}) {
+			keys = append(keys, source.PeerGateways)
+		}
 	}
 	return keys
 }

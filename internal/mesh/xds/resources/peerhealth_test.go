@@ -40,7 +40,7 @@ func importingSidecar(t *testing.T, proxy string, entries ...string) *proxystate
 				continue
 			}
 			target.Name, target.Imported = "api.default.west.external.wtd", true
-			located := proxystate.Target{Instances: importKey(),
+			located := proxystate.Target{Instances: importKey(), PeerGateways: peerGatewaysKey(),
 				Peer: &proxystate.PeerTarget{TrustedPeer: trustedWest(), PeerMeta: &catalog.PeerMeta{SNI: []string{"sni"}}}}
 			if target.MeshGateway.Mode == "local" {
 				located.Gateways = local
