@@ -19,7 +19,7 @@ func (s *Server) newPeering(features *raftstore.FeatureGate) (*peering.Service, 
 	dc := s.Settings.Node.Datacenter
 	streams := &stream.Manager{Log: s.Raft, Logger: s.Log.With("module", "agent.server.peering"), Datacenter: dc,
 		Addresses: s.directory.peeringAddresses, Dial: s.DialPeer, Agents: func() peermesh.Agents { return PeerAgents(s.directory.lan) }}
-	return &peering.Service{Log: s.Raft, Enabled: s.Settings.Peering.Enabled, Datacenter: dc, Addresses: s.directory.peeringAddresses,
+	return &peering.Service{Log: s.Raft, Logger: streams.Logger, Enabled: s.Settings.Peering.Enabled, Datacenter: dc, Addresses: s.directory.peeringAddresses,
 		MeshEnabled: s.Settings.Mesh.Connect.Enabled, MeshByDefault: s.Settings.Peering.MeshByDefault,
 		RequireFeature: features.Require, Dialer: streams}, streams
 }

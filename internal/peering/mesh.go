@@ -2,6 +2,7 @@ package peering
 
 import (
 	"lictor/catalog"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/state"
 )
 
@@ -13,6 +14,14 @@ const MeshFeature = "peer-mesh"
 // MeshHint is what every message about a peering without mesh traffic advises.
 const MeshHint = "both clusters must turn mesh traffic on, with -mesh on lictor peering generate-token and establish, " +
 	"or with peering.mesh_by_default for a new peering"
+
+// IgnoredGatewaysHint explains why a peering does not connect through mesh gateways; see IgnoresGateways.
+const IgnoredGatewaysHint = "PeerThroughMeshGateways is ignored for a peering without mesh traffic; " + MeshHint
+
+// IgnoresGateways reports whether PeerThroughMeshGateways is set, but has no effect on a peering with this value of Mesh.
+func IgnoresGateways(tx *state.Tx, mesh bool) bool {
+	return !mesh && configentry.NewLookup(tx).PeersThroughGateways()
+}
 
 // MeshTables lists the tables of MeshFeature.
 func MeshTables() []state.AnyTable { return append(catalog.PeerMeshTables(), Routes) }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 
 	"github.com/google/uuid"
@@ -74,6 +75,7 @@ type Dialer interface {
 // A Service serves the package's methods and queries.
 type Service struct {
 	Log            state.Log
+	Logger         *slog.Logger
 	Enabled        bool // peering.enabled
 	MeshEnabled    bool // connect.enabled
 	MeshByDefault  bool // peering.mesh_by_default
@@ -155,6 +157,9 @@ func (s *Service) GenerateToken(ctx context.Context, az acl.Authorizer, r *Reque
 	id, err := s.Log.Apply(ctx, offer)
 	if err != nil {
 		return "", err
+	}
+	if IgnoresGateways(s.Log.DB().ReadUnwatched(), mesh) {
+		s.Logger.Warn("peering token lists no mesh gateway: "+IgnoredGatewaysHint, "peer", r.PeerName)
 	}
 	t.PeerID, t.CA, t.ServerName, t.Remote.Datacenter = id.(string), []string{identity.Certificate}, identity.ServerName, s.Datacenter
 	return t.encode()

@@ -40,9 +40,17 @@ func (m *Manager) Redeem(ctx context.Context, p *peering.Peering, tokenSecret, s
 	case refused(err):
 		return peering.ErrInvalidToken
 	case err != nil:
-		return rpc.Errorf(rpc.Internal, "failed to reach the peer's leader; check addresses.grpc_tls and ports.grpc_tls on its servers: %v", err)
+		return rpc.Errorf(rpc.Internal, "failed to reach the peer's leader; check addresses.grpc_tls and ports.grpc_tls on its servers: %v", m.withHint(p, err))
 	}
 	return nil
+}
+
+// withHint adds the missing setting to an error, if the dial has bypassed the gateways that the operator configured.
+func (m *Manager) withHint(p *peering.Peering, err error) error {
+	if refused(err) || !peering.IgnoresGateways(m.read(), p.Mesh) {
+		return err
+	}
+	return fmt.Errorf("%w (%s)", err, peering.IgnoredGatewaysHint)
 }
 
 // NotifyDeleted implements peering.Dialer.
@@ -125,7 +133,7 @@ func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret strin
 		}
 		if err != nil && ctx.Err() == nil && time.Since(logged) > time.Minute {
 			logged = time.Now()
-			m.Logger.Warn("failed to connect to the peer; retrying", "peer", p.Name, "error", err)
+			m.Logger.Warn("failed to connect to the peer; retrying", "peer", p.Name, "error", m.withHint(p, err))
 		}
 	}
 }

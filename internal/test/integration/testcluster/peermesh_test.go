@@ -104,6 +104,33 @@ func TestPeerMeshByDefaultAffectsOnlyNewPeerings(t *testing.T) {
 	})
 }
 
+func TestIgnoredPeerThroughMeshGatewaysIsNamed(t *testing.T) {
+	twoMeshes(t, 1, func(a, b *Cluster) {
+		const hint = "peering.mesh_by_default"
+		a.Net.Cut(a.Leader().Addr, b.Leader().Addr)
+		expectHints := func(mesh string, want bool) {
+			reply := b.Leader().Request("POST", "/v1/peering/establish", `{"PeerName": "far", "PeeringToken": "`+a.meshToken(mesh)+`"`+mesh+`}`)
+			if logged := strings.Contains(a.Leader().log.String(), hint); reply.OK() || strings.Contains(reply.Body, hint) != want || logged != want {
+				a.Fatalf("with %q, the acceptor logged the hint: %t, and the dialer returned %s; want the hint: %t", mesh, logged, reply.Body, want)
+			}
+		}
+		expectHints(meshUnset, false)
+		for _, c := range []*Cluster{a, b} {
+			c.atLeader("PUT", "/v1/config", `{"Kind": "mesh", "Peering": {"PeerThroughMeshGateways": true}}`)
+		}
+		expectHints(meshOn, false)
+		expectHints(meshOff, true)
+
+		a.Heal()
+		peerWith(a, meshUnset, b, meshUnset)
+		b.awaitPeering(peering.Active)
+		a.Net.Cut(a.Leader().Addr, b.Leader().Addr)
+		b.awaitPeering(peering.Failing)
+		b.Leader().awaitLog(hint)
+		a.Heal()
+	})
+}
+
 func TestPeerMeshEndsWithItsPeering(t *testing.T) {
 	twoMeshes(t, 1, func(a, b *Cluster) {
 		for _, pair := range [][2]*Cluster{{a, b}, {b, a}} {
