@@ -26,8 +26,23 @@ func TestDataplaneServerIsCutOff(t *testing.T) {
 	c.requireSameStream(direct, streams)
 }
 
-// The load balancer sends only the first connection to the victim, so the pod must open another.
+// Envoy retries on the victim before the pod has chosen another address. That stream must not stay open.
 func TestDataplaneWithoutWatchLeavesCutOffServer(t *testing.T) {
+	t.Parallel()
+	c := startPodCluster(t, nil)
+	victim := c.Follower()
+	api := c.register("api", victim).withToken(c.newToken("api"))
+	api.options.NoWatch, api.options.Others = true, []string{hostOf(c.other(victim))}
+	c.launch(api)
+	web := c.launch(c.register("web", c.other(victim)).withToken(c.newToken("web")))
+	awaitAllowed(t, web.dial, httpRequests())
+	c.cutOff(victim)
+	c.denialArrives(c.other(victim), web)
+	c.awaitFailure("ResourceExhausted", api)
+}
+
+// The load balancer sends only the first connection to the victim, so the pod must open another.
+func TestDataplaneBehindLoadBalancerLeavesCutOffServer(t *testing.T) {
 	t.Parallel()
 	c := startPodCluster(t, nil)
 	victim := c.Follower()

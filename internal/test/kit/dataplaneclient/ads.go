@@ -3,6 +3,7 @@ package dataplaneclient
 import (
 	"context"
 	"net"
+	"time"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/grpc"
@@ -27,8 +28,17 @@ type adsProxy struct {
 }
 
 func (p adsProxy) DeltaAggregatedResources(envoy discoveryv3.AggregatedDiscoveryService_DeltaAggregatedResourcesServer) error {
-	return p.client.call(envoy.Context(), func(ctx context.Context, conn *grpc.ClientConn) error {
+	var retried func()
+	p.client.update(func() { retried = p.client.retried })
+	isRetry := retried != nil
+	if isRetry {
+		time.Sleep(retryDelay)
+	}
+	return p.client.callOrRetry(envoy.Context(), isRetry, func(ctx context.Context, conn *grpc.ClientConn) error {
 		server, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
+		if isRetry {
+			retried()
+		}
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,6 @@
 // Package dataplaneclient stands in for consul-dataplane in tests. It sends every call over one connection, logs in at most once, and
 // changes its server only when WatchServers ends, connecting or polling fails, or a call returns ResourceExhausted. Calls fail during
-// the backoff that follows.
+// the backoff that follows. After ResourceExhausted, Envoy's retries still go to the old address, which is dialed again if necessary.
 //
 // Its choice of the next server is its own: the one that it has not tried for the longest time.
 package dataplaneclient
@@ -18,6 +18,8 @@ import (
 	"github.com/hashicorp/consul/proto-public/pbdataplane"
 	"github.com/hashicorp/consul/proto-public/pbserverdiscovery"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"lictor/internal/test/kit/proccluster"
 )
@@ -26,6 +28,9 @@ const (
 	minBackoff, maxBackoff = 500 * time.Millisecond, time.Minute
 	backoffReset           = 3 * time.Minute // on one server
 	pollInterval           = time.Minute
+
+	// Envoy's retry and the backoff of consul-dataplane are both random. These values force the worst order, with a retry late in the backoff.
+	retryDelay, maxRetryWait = 300 * time.Millisecond, 10 * time.Second
 )
 
 // Options correspond to the flags of consul-dataplane.
@@ -34,7 +39,8 @@ type Options struct {
 	Port    int    // of every server
 	TLS     *tls.Config
 
-	NoWatch bool // -server-watch-disabled: it knows only Address
+	NoWatch bool     // -server-watch-disabled: it knows only Address and Others
+	Others  []string // further IP addresses to which -addresses resolves
 
 	NodeName, NodeID string // one of them
 	ProxyID          string
@@ -61,13 +67,14 @@ type Client struct {
 	mu         sync.Mutex // guards the fields below
 	link       *link
 	backingOff bool
+	retried    func() // reports that Envoy has retried; nil except in a backoff after ResourceExhausted
 	token      string
 	status     Status
 }
 
 // Start connects in the background, until Close or the end of the test. The end of the test does not log out.
 func Start(t proccluster.TB, o Options) *Client {
-	c := &Client{options: o, token: o.Token, started: make(chan struct{}), status: Status{Known: []string{o.Address}}}
+	c := &Client{options: o, token: o.Token, started: make(chan struct{}), status: Status{Known: append([]string{o.Address}, o.Others...)}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.tasks.Go(c.run)
 	t.Cleanup(func() {
@@ -126,8 +133,14 @@ func (c *Client) run() {
 		if c.ctx.Err() != nil {
 			return
 		}
+		retry, retried := context.WithTimeout(c.ctx, maxRetryWait)
 		c.update(func() {
 			c.backingOff = true
+			if status.Code(err) == codes.ResourceExhausted {
+				c.retried = retried
+			} else {
+				retried()
+			}
 			c.status.Server, c.status.Failures = "", append(c.status.Failures, fmt.Errorf("%s: %w", address, err))
 		})
 		if time.Since(tried[address]) > backoffReset {
@@ -135,6 +148,7 @@ func (c *Client) run() {
 		}
 		select {
 		case <-time.After(backoff):
+			<-retry.Done()
 		case <-c.ctx.Done():
 			return
 		}

@@ -27,7 +27,7 @@ type link struct {
 // connect directs new calls to a server. Like gRPC, it keeps a working connection to the same address.
 func (c *Client) connect(address string, giveUp func(error)) error {
 	reused := false
-	defer c.update(func() { c.backingOff = false })
+	defer c.update(func() { c.backingOff, c.retried = false, nil })
 	c.update(func() {
 		if reused = c.link != nil && c.link.address == address && c.link.conn.GetState() == connectivity.Ready; reused {
 			c.link.giveUp = giveUp
@@ -58,9 +58,14 @@ func (c *Client) replaceLink(next *link) {
 
 // call runs a call or a whole stream on the current connection, with the token. The context ends when the client stops.
 func (c *Client) call(ctx context.Context, f func(context.Context, *grpc.ClientConn) error) error {
+	return c.callOrRetry(ctx, false, f)
+}
+
+// callOrRetry is call, except that an xDS retry also passes during the backoff.
+func (c *Client) callOrRetry(ctx context.Context, isRetry bool, f func(context.Context, *grpc.ClientConn) error) error {
 	var l *link
 	c.update(func() {
-		if c.link != nil && !c.backingOff {
+		if c.link != nil && (isRetry || !c.backingOff) {
 			l = c.link
 			l.calls.Add(1)
 		}
