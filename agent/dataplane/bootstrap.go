@@ -30,6 +30,7 @@ type Bootstrap struct {
 // GetSupportedDataplaneFeatures requires any real token.
 func (b Bootstrap) GetSupportedDataplaneFeatures(ctx context.Context, _ *pbdataplane.GetSupportedDataplaneFeaturesRequest) (
 	*pbdataplane.GetSupportedDataplaneFeaturesResponse, error) {
+	b.Discovery.closeIfReturned(ctx) // first, because a server without a leader may be unable to resolve the token
 	err := b.Gate.serve(ctx, call{token: grpcserver.Token(ctx)}, func(ctx context.Context, h rpc.Header) error {
 		az, err := b.Gate.authenticate(ctx)
 		if err != nil {

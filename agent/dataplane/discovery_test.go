@@ -200,8 +200,15 @@ func TestPodWithoutWatchIsSentAwayIfItHasAProxy(t *testing.T) {
 				t.Fatalf("got %v after %d s, want %d s", err, got, want)
 			}
 			connection.AddProxies(-1)
+			time.Sleep(2 * checkInterval)
+			if ctx.Err() != nil {
+				t.Fatal("the connection was closed during the pod's backoff, so Envoy's retry would open one that is not dismissed")
+			}
+			c.discovery.closeIfReturned(ctx)
 			<-ctx.Done()
 		}
+		c.discovery.closeIfReturned(dnsProxy)
+		time.Sleep(checkInterval)
 		if synctest.Wait(); dnsProxy.Err() != nil || grpcserver.ConnectionOf(dnsProxy).Dismissed().Err() != nil || len(c.discovery.pods.all) != 1 {
 			t.Errorf("the client without xDS was sent away, or closed connections remain among %d", len(c.discovery.pods.all))
 		}
@@ -252,6 +259,12 @@ func TestStalledOrLeavingServerEndsWatchAndProxyStream(t *testing.T) {
 				t.Errorf("leaving %t: got %v", leaves, err)
 			}
 			c.set(func() { c.leaving, c.stalled = false, false })
+			c.discovery.closeIfReturned(w.ctx)
+			connection.AddProxies(-1)
+			time.Sleep(checkInterval)
+			if w.ctx.Err() != nil {
+				t.Error("the connection of a pod with a watch was closed")
+			}
 			go c.discovery.WatchServers(nil, w)
 			if synctest.Wait(); connection.Dismissed().Err() != nil {
 				t.Error("a pod that has returned is still dismissed")

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"lictor/internal/foundation/retry"
+	"lictor/internal/grpcserver"
 )
 
 // The reasons for sending a pod away.
@@ -78,13 +79,25 @@ func (p *pod) sendAway(message string, endBootstrap bool) {
 		p.connection.Dismiss(status.Error(codes.Unavailable, message))
 	} else if p.connection.HasProxy() {
 		p.connection.Dismiss(status.Error(codes.ResourceExhausted, message)) // no other status moves it
-		p.connection.CloseWithoutProxies()                                   // behind a load balancer, it would reuse the connection
 	}
 	for call := range p.calls {
 		if call.isWatch || endBootstrap {
 			call.end(status.Error(codes.Unavailable, message))
 		}
 	}
+}
+
+// closeIfReturned closes the connection on which a pod without a watch has returned, so that its load balancer can choose another server.
+// It must stay open until then: Envoy retries while the pod looks for a server, and on a new connection it would count as a direct Envoy.
+func (d *Discovery) closeIfReturned(ctx context.Context) {
+	if grpcserver.ConnectionOf(ctx).Dismissed().Err() == nil {
+		return
+	}
+	d.pods.update(ctx, func(p *pod) {
+		if !p.client.watches {
+			p.connection.CloseWithoutProxies()
+		}
+	})
 }
 
 // A pause delays the next attempt to move pods that keep returning.

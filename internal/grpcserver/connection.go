@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/stats"
 )
 
-// closeDelay lets the status of a connection's last xDS stream reach the client. It is below consul-dataplane's shortest backoff.
+// closeDelay lets the result of a connection's last call reach the client.
 const closeDelay = 100 * time.Millisecond
 
 // A Connection is what the calls of one client connection share. A consul-dataplane pod watches the servers and carries its Envoy's

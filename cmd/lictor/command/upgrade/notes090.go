@@ -12,7 +12,8 @@ func notesOf090() []area {
 			{"dataplane-without-watch", before, nil,
 				"If consul-dataplane runs with `-server-watch-disabled` (`skipServerWatch` in consul-k8s), a server that is cut off, stalled or leaving " +
 					"now [sends it away](docs/mesh/dataplane.md#when-pods-change-servers). " +
-					"Its DNS has gaps of up to a minute while the quorum is lost, so make sure that applications retry or cache lookups."},
+					"Its DNS has gaps of up to a minute while the quorum is lost, so make sure that applications retry or cache lookups. " +
+					"Its Envoy leaves such a server reliably only from 0.10.0 on."},
 			{"peer-mesh", after, usesPeering,
 				"Existing peerings still serve only discovery. Before you [turn on mesh traffic](docs/mesh/peering.md#turn-mesh-traffic-on-or-off), " +
 					"upgrade the agents of both clusters, and review the exports, intentions and failovers that name the peer. It ends rollback to 0.8.0."},
