@@ -63,23 +63,37 @@ func (im Image) Load(flags []config.FlagValue) (*config.Loaded, error) {
 	return loaded, err
 }
 
-// withServerDefaults turns on the UI, and in the chart of consul-k8s also consul-dataplane. Flags would override a configuration that
+// withServerDefaults turns on the UI, and in the chart of consul-k8s also what its values need. Flags would override a configuration that
 // turns them off.
 func (im Image) withServerDefaults(loaded *config.Loaded, flags []config.FlagValue) (*config.Loaded, error) {
-	const ui = `"ui_config": {"enabled": true}`
-	if _, explicit := loaded.Origins["connect.enable_dataplane"]; explicit || !im.inConsulChart(flags) {
-		if loaded.Config.UI.Enabled {
-			return loaded, nil
-		}
-		return loaded.WithDefaults(`{` + ui + `}`)
+	const inChart = " defaults to true, because this server runs in the Helm chart of consul-k8s (a pod with -config-dir=/consul/extra-config)"
+	defaults, notices := `"ui_config": {"enabled": true}`, []string(nil)
+	chart := im.inConsulChart(flags)
+	if _, explicit := loaded.Origins["connect.enable_dataplane"]; chart && !explicit {
+		defaults += `, "connect": {"enable_dataplane": true}`
+		notices = append(notices, "connect.enable_dataplane"+inChart+", whose injector needs it; set it to false to turn it off")
 	}
-	loaded, err := loaded.WithDefaults(`{` + ui + `, "connect": {"enable_dataplane": true}}`)
+	if _, explicit := loaded.Origins["peering.mesh_by_default"]; chart && !explicit && im.chartEnablesPeering(loaded) {
+		defaults += `, "peering": {"mesh_by_default": true}`
+		notices = append(notices, "peering.mesh_by_default"+inChart+" with global.peering.enabled, whose controllers cannot turn mesh traffic on; "+
+			"set it to false to limit new peerings to discovery")
+	}
+	if len(notices) == 0 && loaded.Config.UI.Enabled {
+		return loaded, nil
+	}
+	loaded, err := loaded.WithDefaults(`{` + defaults + `}`)
 	if err != nil {
 		return nil, err
 	}
-	loaded.Notices = append(loaded.Notices, "connect.enable_dataplane defaults to true, because this server runs in the Helm chart of consul-k8s "+
-		"(a pod with -config-dir=/consul/extra-config), whose injector needs it; set it to false to turn it off")
+	loaded.Notices = append(loaded.Notices, notices...)
 	return loaded, nil
+}
+
+// chartEnablesPeering reports whether the mesh is on, and the chart's own files set peering.enabled. They do so only with
+// global.peering.enabled, which requires the injector and a mesh gateway. The same key in server.extraConfig implies neither.
+func (im Image) chartEnablesPeering(loaded *config.Loaded) bool {
+	dir := filepath.Dir(loaded.Origins["peering.enabled"].File)
+	return loaded.Config.Peering.Enabled && loaded.Config.Mesh.Connect.Enabled && dir == filepath.Join(im.Root, "consul/config")
 }
 
 // inConsulChart reports whether the agent runs in a pod with the extra configuration directory of consul-k8s's Helm chart.

@@ -63,6 +63,46 @@ func TestChartServersEnableDataplaneByDefault(t *testing.T) {
 	}
 }
 
+func TestChartWithPeeringEnablesMeshTrafficByDefault(t *testing.T) {
+	const pod, peering = "10.0.0.1", "server = true\npeering { enabled = true }"
+	for name, c := range map[string]struct {
+		kubernetes, chart, extra string
+		enabled, logged          bool
+	}{
+		"global.peering.enabled":  {pod, peering, ``, true, true},
+		"explicit dataplane":      {pod, peering, `ui = true, connect { enable_dataplane = true }`, true, true},
+		"explicit false":          {pod, peering, `peering { mesh_by_default = false }`, false, false},
+		"explicit true":           {pod, peering, `peering { mesh_by_default = true }`, true, false},
+		"peering off":             {pod, "server = true\npeering { enabled = false }", ``, false, false},
+		"mesh off":                {pod, peering, `connect { enabled = false, enable_dataplane = false }`, false, false},
+		"without the chart value": {pod, `server = true`, ``, false, false},
+		"only in extraConfig":     {pod, `server = true`, `peering { enabled = true }`, false, false},
+		"client":                  {pod, `peering { enabled = true }`, ``, false, false},
+		"no pod":                  {"", peering, ``, false, false},
+	} {
+		im := Image{Root: t.TempDir(), Getenv: func(name string) string { return map[string]string{"KUBERNETES_SERVICE_HOST": c.kubernetes}[name] }}
+		flags := []config.FlagValue{{Name: "bind", Value: "127.0.0.1"}}
+		for _, file := range [][2]string{{"consul/config", c.chart}, {"consul/extra-config", c.extra}} {
+			dir := filepath.Join(im.Root, file[0])
+			if err := os.MkdirAll(dir, 0o700); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.WriteFile(filepath.Join(dir, "server.hcl"), []byte(file[1]), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			flags = append(flags, config.FlagValue{Name: "config-dir", Value: dir})
+		}
+		loaded, err := im.Load(flags)
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		enabled, logged := loaded.Config.Peering.MeshByDefault, strings.Contains(fmt.Sprint(loaded.Notices), "peering.mesh_by_default")
+		if enabled != c.enabled || logged != c.logged {
+			t.Errorf("%s: enabled = %t, logged = %t, want %t, %t", name, enabled, logged, c.enabled, c.logged)
+		}
+	}
+}
+
 func TestUnwritableDataDirNamesUser(t *testing.T) {
 	for cause, want := range map[*fs.PathError]bool{
 		{Path: "/data", Err: fs.ErrPermission}:            true,

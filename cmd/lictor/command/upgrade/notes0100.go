@@ -10,6 +10,14 @@ func notesOf0100() []area {
 			{"closed-output", before, nil,
 				"If a script ends the agent by closing its output, as `lictor agent -dev | grep -m1 running` does, stop the agent with a signal instead."},
 		}},
+		{"Kubernetes", []note{
+			// An agent shows neither the chart's values, nor whether peering.enabled and peering.mesh_by_default were set.
+			{"consul-k8s-peer-mesh", before, nil,
+				"If the Helm chart of consul-k8s runs your servers with `global.peering.enabled`, new peerings now carry mesh traffic, " +
+					"which ends rollback to 0.8.0 and under default allow lets the peer call every exported service. " +
+					"Existing peerings do not change. To limit new ones to discovery, " +
+					"[set `peering.mesh_by_default` to false](docs/operations/consul-k8s.md#peer-two-clusters)."},
+		}},
 		{"HTTP API", []note{
 			{"near-on-older-clients", during, nil,
 				"If blocking queries use `?near`, upgrade their client agents soon after the servers. " +
