@@ -28,8 +28,7 @@ func (b *builder) implicitUpstreams() {
 		}
 	}
 	allowed := b.allowedUpstreams(false)
-	unregistered := b.unregisteredAuthorizers(allowed)
-	for _, name := range slices.Concat(allowed, unregistered) {
+	for _, name := range slices.Concat(allowed, b.unregisteredAuthorizers(allowed)) {
 		u, named := configured[name]
 		if !named {
 			u = catalog.Upstream{DestinationName: name, Config: configured["*"].Config, MeshGateway: configured["*"].MeshGateway}
@@ -37,10 +36,11 @@ func (b *builder) implicitUpstreams() {
 			continue
 		}
 		if up := b.upstream(u); up != nil {
-			up.Implicit, up.UnregisteredAuthorizer = true, slices.Contains(unregistered, name)
+			up.Implicit = true
 			b.Upstreams = append(b.Upstreams, up)
 		}
 	}
+	b.markUnregisteredAuthorizers()
 }
 
 // importedUpstreams adds the imported mesh services that the registration does not list. Their intentions are the peer's.

@@ -26,6 +26,28 @@ func (b *builder) unregisteredAuthorizers(allowed []string) (names []string) {
 	return names
 }
 
+// markUnregisteredAuthorizers sets Upstream.UnregisteredAuthorizer.
+func (b *builder) markUnregisteredAuthorizers() {
+	for _, x := range b.Service.Proxy.EnvoyExtensions {
+		name := extension.OptionalAuthorizer(x)
+		for _, u := range b.Upstreams {
+			if u.Implicit && u.DestinationName == name {
+				u.UnregisteredAuthorizer = b.lacksInstances(u)
+			}
+		}
+	}
+}
+
+// lacksInstances reports whether all targets of an upstream are known to have no instance.
+func (b *builder) lacksInstances(u *Upstream) bool {
+	for _, t := range u.Targets {
+		if entries, loaded := b.Endpoints[t.Instances]; !loaded || len(entries) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // listsUpstream reports whether the registration has an upstream with a name. That may be in a peer or another datacenter, so the lack of
 // local instances says nothing about it.
 func (b *builder) listsUpstream(name string) bool {

@@ -38,7 +38,8 @@ func (s Service) Upstreams(tx *state.Tx, az acl.Authorizer, q *UpstreamsRequest)
 	if q.Destinations {
 		names, index = allowedDestinations(tx, reach), configentry.KindsIndex(tx, configentry.ServiceDefaults)
 	} else {
-		names, index = allowedServices(tx, reach), catalog.InstancesIndex(tx)
+		names = appendRouted(tx, allowedServices(tx, reach), reach)
+		index = max(catalog.InstancesIndex(tx), configentry.RoutedIndex(tx))
 		tx = catalog.NarrowVisibility(tx, az, len(names))
 	}
 	for _, name := range names {
@@ -79,6 +80,28 @@ func allowedServices(tx *state.Tx, reach configentry.Reach) []string {
 	proxied, _ = catalog.MeshServiceNames(tx)
 	proxied = slices.DeleteFunc(proxied, func(name string) bool { return listed[strings.ToLower(name)] })
 	return slices.DeleteFunc(append(plain, proxied...), func(name string) bool { return !reach.Allows(name) })
+}
+
+// appendRouted adds the reachable names that have no instance, but a resolver, router or splitter that may lead to another service.
+func appendRouted(tx *state.Tx, names []string, reach configentry.Reach) []string {
+	var routed []string
+	if isShort(reach) {
+		for _, allowed := range reach.Exceptions {
+			if name := configentry.RoutedName(tx, allowed); name != "" {
+				routed = append(routed, name)
+			}
+		}
+	} else {
+		routed = configentry.RoutedNames(tx)
+	}
+	if len(routed) == 0 {
+		return names
+	}
+	listed := make(map[string]bool, len(names))
+	for _, name := range names {
+		listed[strings.ToLower(name)] = true
+	}
+	return append(names, slices.DeleteFunc(routed, func(name string) bool { return listed[strings.ToLower(name)] || !reach.Allows(name) })...)
 }
 
 // allowedDestinations lists the reachable external destinations.

@@ -110,6 +110,43 @@ func TestIntentionUpstreams(t *testing.T) {
 	}
 }
 
+func TestUpstreamsIncludeNamesThatOnlyHaveRoutingEntries(t *testing.T) {
+	routing := []string{transparent, redirect, external,
+		`{"Kind": "service-router", "Name": "Front", "Routes": [{"Destination": {"Service": "api"}}]}`,
+		`{"Kind": "service-resolver", "Name": "Front"}`,
+		`{"Kind": "service-splitter", "Name": "canary", "Splits": [{"Weight": 100, "Service": "api"}]}`,
+		`{"Kind": "service-defaults", "Name": "settings", "Protocol": "http"}`,
+		`{"Kind": "service-resolver", "Name": "API"}`, `{"Kind": "service-resolver", "Name": "saas"}`,
+		`{"Kind": "service-resolver", "Name": "consul"}`, `{"Kind": "service-resolver", "Name": "*"}`}
+	intentions := func(action string, destinations ...string) (entries []string) {
+		for _, name := range destinations {
+			entries = append(entries, fmt.Sprintf(`{"Kind": "service-intentions", "Name": %q, "Sources": [{"Name": "web", "Action": %q}]}`, name, action))
+		}
+		return entries
+	}
+	for name, tt := range map[string]struct {
+		intentions []string
+		az         acl.Authorizer
+		want       string
+	}{
+		"default deny": {nil, acl.AllowAll(), "[] false"},
+		"all":          {[]string{webToAll}, acl.AllowAll(), "[api db alias canary Front] false"},
+		"one denied":   {append(intentions("deny", "front"), webToAll), acl.AllowAll(), "[api db alias canary] false"},
+		"by name":      {intentions("allow", "api", "canary", "front", "saas", "settings", "consul"), acl.AllowAll(), "[api canary Front] false"},
+		"unreadable":   {intentions("allow", "alias", "canary"), hideAlias{}, "[canary] true"},
+	} {
+		list, _, err := Service{}.Upstreams(newMesh(t, append(tt.intentions, routing...)...), tt.az, &UpstreamsRequest{Service: "web"})
+		if got := fmt.Sprint(list.Rows, list.Filtered); err != nil || got != tt.want {
+			t.Errorf("%s: got %s, %v, want %s", name, got, err, tt.want)
+		}
+	}
+}
+
+// hideAlias allows everything except the service alias.
+type hideAlias struct{ acl.Authorizer }
+
+func (hideAlias) Allow(_ acl.Resource, name string, _ acl.Access) bool { return name != "alias" }
+
 func TestGatewayIntentionsListsEachPairOnce(t *testing.T) {
 	tx := newMesh(t, webToAll, `{"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "api"}, {"Name": "db"}]}`,
 		`{"Kind": "service-intentions", "Name": "db", "Sources": [{"Name": "a", "Action": "allow"}, {"Name": "b", "Action": "deny"},

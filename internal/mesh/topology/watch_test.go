@@ -210,6 +210,45 @@ func TestWatchesFireWhenResultsChange(t *testing.T) {
 	}
 }
 
+func TestUpstreamsFollowRoutingEntries(t *testing.T) {
+	for kind, fields := range map[string]string{
+		configentry.ServiceResolver: `"Failover": {"*": {"Service": "db"}}`,
+		configentry.ServiceRouter:   `"Routes": [{"Destination": {"Service": "db"}}]`,
+		configentry.ServiceSplitter: `"Splits": [{"Weight": 100, "Service": "db"}]`,
+	} {
+		w := newWorld(t)
+		must(t, w.put(configentry.ProxyDefaults, "global", `"Config": {"protocol": "http"}`))
+		must(t, w.put(configentry.ServiceIntentions, "api", `"Sources": [{"Name": "web", "Action": "allow"}]`))
+		watchers := []*watcher{
+			watch("upstreams by name", Service{}.Upstreams, acl.AllowAll(), UpstreamsRequest{Service: "web"}),
+			watch("all upstreams", Service{DefaultAllow: true}.Upstreams, acl.AllowAll(), UpstreamsRequest{Service: "web"}),
+		}
+		expect := func(step string, listed bool, err error) {
+			t.Helper()
+			must(t, err)
+			w.verify(watchers, kind+", "+step)
+			for _, q := range watchers {
+				if _, index := q.eval(w.log.DB().Read()); strings.Contains(q.result, "api") != listed || index < q.index {
+					t.Fatalf("%s, %s: %s: got %s at index %d, after %d", kind, step, q.name, q.result, index, q.index)
+				}
+			}
+		}
+		remove := func(kind string) error {
+			_, err := w.config.Delete(t.Context(), acl.AllowAll(), &configentry.Delete{Kind: kind, Name: "api"})
+			return err
+		}
+		expect("start", false, nil)
+		expect("written", true, w.put(kind, "api", "%s", fields))
+		w.register("n1", sidecar("proxy", "api", ""), "passing")
+		expect("registered", true, nil)
+		_, err := w.catalog.Deregister(t.Context(), acl.AllowAll(), &catalog.Deregister{Node: "n1"})
+		expect("deregistered", true, err)
+		expect("external", false, w.put(configentry.ServiceDefaults, "api", `"Destination": {"Addresses": ["example.test"], "Port": 443}`))
+		expect("no longer external", true, remove(configentry.ServiceDefaults))
+		expect("deleted", false, remove(kind))
+	}
+}
+
 // The padding sorts before the other names, so queries reach those after they have stopped watching names one by one.
 func TestWatchesFireInLargeResults(t *testing.T) {
 	w, r := newWorld(t), rand.New(rand.NewPCG(0, 61))
