@@ -60,8 +60,7 @@ func (g featureGauges) peering(emit telemetry.Emit) {
 		}
 		labels := []telemetry.Label{{Name: "peer_name", Value: p.Name}, {Name: "peer_id", Value: p.ID}}
 		emit("peering.healthy", healthy, labels...)
-		if names, _, err := configentry.ExportedTo(tx, p.Name); err == nil {
-			emit("peering.exported_services", float64(len(names)), labels...)
-		}
+		names, _ := configentry.ExportedTo(tx, p.Name)
+		emit("peering.exported_services", float64(len(names)), labels...)
 	}
 }

@@ -27,10 +27,7 @@ func (s *Service) List(tx *state.Tx, az acl.Authorizer, _ *struct{}) (configentr
 	for stored := range Peerings.All(tx.Unwatched()) {
 		p := *stored
 		if p.State == Active || p.State == Failing {
-			names, at, err := configentry.ExportedTo(tx, p.Name)
-			if err != nil {
-				return configentry.Document{}, 0, err
-			}
+			names, at := configentry.ExportedTo(tx, p.Name)
 			p.StreamStatus.ExportedServices, index = names, max(index, at)
 		}
 		if m := catalog.FindPeerMesh(tx.Unwatched(), p.Name); m != nil {
@@ -49,7 +46,7 @@ func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, peer *string) (resul
 	if index = tx.Unwatched().Changed(Peerings.Name()); Peerings.Get(tx, *peer) == nil {
 		return result, index, nil
 	}
-	names, at, err := configentry.ExportedTo(tx, *peer)
+	names, at := configentry.ExportedTo(tx, *peer)
 	if !all {
 		at = max(at, catalog.Changed(tx.Unwatched())) // visibility depends on the nodes of each service
 		tx = catalog.NarrowVisibility(tx, az, len(names))
@@ -61,5 +58,5 @@ func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, peer *string) (resul
 			result.Filtered = true
 		}
 	}
-	return result, max(index, at), err
+	return result, max(index, at), nil
 }

@@ -42,24 +42,46 @@ func (s *Service) Exported(tx *state.Tx, az acl.Authorizer, q *Exported) ([]*Exp
 	if err != nil {
 		return nil, 0, err
 	}
-	index := KindsIndex(tx, ExportedServices)
-	found := exports{}
-	if e := content[Exports](&entryView{tx: tx}, ExportedServices, defaultName); e != nil {
-		for _, service := range e.Services {
-			names := []string{service.Name}
-			if service.Name == wildcard {
-				var catalogIndex uint64
-				names, catalogIndex = catalog.ServiceNames(tx)
-				index = max(index, catalogIndex)
-			}
-			found.add(names, service.Consumers)
-		}
-	}
+	found, _, index := readExports(tx)
 	rows, err := filter.Rows(tx.Work(), found.rows())
 	if rows == nil {
 		rows = []*Export{}
 	}
 	return rows, index, err
+}
+
+// readExports watches and returns the exports, with the wildcard expanded to the catalog, and the consumers of that wildcard.
+func readExports(tx *state.Tx) (found exports, ofWildcard []Consumer, index uint64) {
+	found, index = exports{}, KindsIndex(tx, ExportedServices)
+	for _, service := range OrZero(content[Exports](&entryView{tx: tx}, ExportedServices, defaultName)).Services {
+		names := []string{service.Name}
+		if service.Name == wildcard {
+			var catalogIndex uint64
+			names, catalogIndex = catalog.ServiceNames(tx)
+			ofWildcard, index = append(ofWildcard, service.Consumers...), max(index, catalogIndex)
+		}
+		found.add(names, service.Consumers)
+	}
+	return found, ofWildcard, index
+}
+
+// PeerExports watches and returns what peers get, sorted by service name. That is the result of ExportedQuery, except that the wildcard
+// also covers RoutedNames for a peering in which both clusters have turned mesh traffic on.
+func PeerExports(tx *state.Tx) ([]*Export, uint64) {
+	found, consumers, index := readExports(tx)
+	if len(consumers) == 0 {
+		return found.rows(), index
+	}
+	meshes, at := catalog.PeerMeshes(tx)
+	index = max(index, at)
+	consumers = slices.DeleteFunc(consumers, func(c Consumer) bool {
+		return !slices.ContainsFunc(meshes, func(m *catalog.PeerMesh) bool { return m.Peer == c.Peer && m.Trust != nil })
+	})
+	if len(consumers) > 0 {
+		found.add(RoutedNames(tx), consumers)
+		index = max(index, RoutedIndex(tx))
+	}
+	return found.rows(), index
 }
 
 // exports maps lower-case service names to their exports.
@@ -92,14 +114,14 @@ func (x exports) rows() []*Export {
 }
 
 // ExportedTo watches and returns the sorted names of the services exported to a peer. The consul service is never exported.
-func ExportedTo(tx *state.Tx, peer string) (names []string, index uint64, err error) {
-	all, index, err := new(Service).Exported(tx, acl.AllowAll(), &Exported{})
+func ExportedTo(tx *state.Tx, peer string) (names []string, index uint64) {
+	all, index := PeerExports(tx)
 	for _, e := range all {
 		if slices.Contains(e.Consumers.Peers, peer) && !strings.EqualFold(e.Service, "consul") {
 			names = append(names, e.Service)
 		}
 	}
-	return names, index, err
+	return names, index
 }
 
 // ConsumersOf lists the peers to which a service is exported, by name or by the wildcard, whether or not they or it exist.

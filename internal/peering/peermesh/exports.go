@@ -48,10 +48,7 @@ func Exports(tx *state.Tx, az acl.Authorizer, _ *struct{}) (configentry.Document
 		return configentry.Document{}, 0, err
 	}
 	meshes, index := catalog.PeerMeshes(tx)
-	all, at, err := new(configentry.Service).Exported(tx, acl.AllowAll(), &configentry.Exported{})
-	if err != nil {
-		return configentry.Document{}, 0, err
-	}
+	all, at := configentry.PeerExports(tx)
 	var exports []Export
 	each := catalog.Narrow(tx, len(all), catalog.WatchVirtualIPs)
 	for _, e := range all {

@@ -134,6 +134,10 @@ func probes(t *testing.T) map[string]probe {
 		"virtual IP":   probeOf(instances().VirtualAddress, catalog.VirtualAddress{Service: "api", Peer: "a"}),
 		"few exports":  exported(evaluator, many[:2]),
 		"many exports": exported(evaluator, many),
+		"exported names": func(tx *state.Tx) (string, uint64) {
+			names, index := configentry.ExportedTo(tx, "a")
+			return fmt.Sprint(names), max(index, 1)
+		},
 		"own trust and gateways": func(tx *state.Tx) (string, uint64) {
 			return string(must(json.Marshal([]any{must(TrustFor(tx, "dc1", "a")), peering.Gateways(tx)}))), 0
 		},

@@ -64,10 +64,7 @@ func (e *exporter) round(tx *state.Tx) error {
 	if !e.isCurrent(peering.Peerings.Get(tx, e.peer.Name)) {
 		return peering.ErrSuperseded
 	}
-	names, _, err := configentry.ExportedTo(tx, e.peer.Name)
-	if err != nil {
-		return err
-	}
+	names, _ := configentry.ExportedTo(tx, e.peer.Name)
 	names = slices.DeleteFunc(names, func(name string) bool { return !peering.ValidCatalogName(name) })
 	if e.feeds == nil || !slices.Equal(names, e.names) {
 		e.queueNames(names)
@@ -76,9 +73,11 @@ func (e *exporter) round(tx *state.Tx) error {
 	feeds := make(map[string]*feed, len(names))
 	for _, name := range names {
 		name = strings.ToLower(name)
-		if feeds[name], err = e.refresh(each, name); err != nil {
+		f, err := e.refresh(each, name)
+		if err != nil {
 			return err
 		}
+		feeds[name] = f
 	}
 	if e.peer.Mesh {
 		if err := e.meshRound(tx, names); err != nil {
