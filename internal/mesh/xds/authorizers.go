@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/internal/mesh/proxystate"
+	"lictor/internal/mesh/xds/extension"
 	"lictor/internal/mesh/xds/resources"
 )
 
@@ -74,6 +75,20 @@ func (k *keptAuthorizers) update(set *resources.Set, snap *proxystate.Snapshot) 
 	k.all = all
 	k.save()
 	return dropped
+}
+
+// adopt keeps the local authorizers among the obsolete clusters with which a proxy resumes, although another agent or release has sent
+// them. They have no endpoints to update, so it suffices not to remove them.
+func (k *keptAuthorizers) adopt(obsolete []string) {
+	for _, name := range obsolete {
+		if extension.IsLocalAuthorizer(name) && len(k.all) < maxKeptBytes/authorizerOverhead {
+			k.all = append(k.all, keptAuthorizer{Authorizer: resources.Authorizer{Name: name}, use: replaced})
+		}
+	}
+}
+
+func (k *keptAuthorizers) keeps(cluster string) bool {
+	return slices.ContainsFunc(k.all, func(a keptAuthorizer) bool { return a.Name == cluster })
 }
 
 func (k *keptAuthorizers) has(use authorizerUse) bool {

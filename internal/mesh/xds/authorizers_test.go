@@ -67,6 +67,115 @@ func TestListedAuthorizerDoesNotCountAsUnregistered(t *testing.T) {
 	}
 }
 
+func TestAuthorizerWithResolverIsReportedWhileItHasNoInstance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newTestAgent(t)
+		a.put(`{"Kind": "service-intentions", "Name": "authz", "Sources": [{"Name": "web", "Action": "allow"}]}`)
+		a.put(`{"Kind": "service-resolver", "Name": "authz", "Failover": {"*": {"Service": "spare"}}}`)
+		a.setSidecar(webSidecar(catalog.Proxy{Mode: "transparent",
+			EnvoyExtensions: []catalog.EnvoyExtension{grpcAuthorizer(map[string]any{"Service": map[string]any{"Name": "authz"}})}}))
+		if all := a.snapshot().Upstreams; len(all) != 1 || !all[0].UnregisteredAuthorizer {
+			t.Errorf("without instances, the upstreams are %+v", all)
+		}
+		a.setInstance("spare", "v1", 1)
+		if all := a.snapshot().Upstreams; len(all) != 1 || all[0].UnregisteredAuthorizer {
+			t.Errorf("with a failover, the upstreams are %+v", all)
+		}
+	})
+}
+
+func (a *testAgent) authorizeAt(ports ...uint32) {
+	var proxy catalog.Proxy
+	for _, port := range ports {
+		proxy.EnvoyExtensions = append(proxy.EnvoyExtensions, grpcAuthorizer(map[string]any{"URI": fmt.Sprint("127.0.0.1:", port)}))
+	}
+	a.setSidecar(webSidecar(proxy))
+	synctest.Wait()
+}
+
+// askedPorts returns the ports of the local authorizers that a chain calls, and 0 for each missing cluster.
+func (e *modelEnvoy) askedPorts(c *modelChain) []uint32 {
+	ports := make([]uint32, len(c.authorizers))
+	for i, name := range c.authorizers {
+		if cluster := e.clusters[name]; cluster != nil {
+			ports[i] = cluster.LoadAssignment.Endpoints[0].LbEndpoints[0].GetEndpoint().Address.GetSocketAddress().GetPortValue()
+		}
+	}
+	return ports
+}
+
+// expectAuthorizersUntilDrained requires that the oldest chain keeps calling the same ports, and that only its successor's clusters stay.
+func (e *modelEnvoy) expectAuthorizersUntilDrained(before, after []uint32) {
+	e.t.Helper()
+	old := e.chains[0]
+	e.afterUpdate = func() {
+		if got := e.askedPorts(old); slices.Contains(e.openChains(), old) && !slices.Equal(got, before) {
+			e.t.Fatalf("open connections ask the ports %v, want %v", got, before)
+		}
+	}
+	e.run(keepAuthorizerFor + time.Minute)
+	if got := e.askedPorts(e.active()); !slices.Equal(got, after) {
+		e.t.Errorf("new connections ask the ports %v, want %v", got, after)
+	}
+	for name := range e.clusters {
+		if name != "local_app" && !slices.Contains(e.active().authorizers, name) {
+			e.t.Errorf("the cluster %s is never removed", name)
+		}
+	}
+}
+
+func TestOpenConnectionsKeepTheirLocalAuthorizers(t *testing.T) {
+	for name, c := range map[string]struct{ before, after []uint32 }{
+		"added first":  {[]uint32{1}, []uint32{2, 1}},
+		"added last":   {[]uint32{1}, []uint32{1, 2}},
+		"third":        {[]uint32{1, 2}, []uint32{3, 1, 2}},
+		"removed":      {[]uint32{1, 2}, []uint32{2}},
+		"reordered":    {[]uint32{1, 2}, []uint32{2, 1}},
+		"one replaced": {[]uint32{1, 2}, []uint32{3, 2}},
+	} {
+		for _, restart := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", restart ", restart), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					a, e := newTestAgent(t), newModelEnvoy(t, 40)
+					a.authorizeAt(c.before...)
+					e.connect(a.server)
+					e.run(time.Minute)
+					if a.authorizeAt(c.after...); restart {
+						e.stream.cancel()
+						a.restart()
+						e.connect(a.server)
+					}
+					e.expectAuthorizersUntilDrained(c.before, c.after)
+					if got := e.active().authorizers; len(c.after) == 1 && got[0] != "local_ext_authz" {
+						t.Errorf("a single authorizer has the cluster %s", got[0])
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestOpenConnectionsKeepTheNumberedAuthorizersOfRelease090(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, e := newTestAgent(t), newModelEnvoy(t, 40)
+		a.authorizeAt(1, 2)
+		e.connect(a.server)
+		e.run(time.Minute)
+		e.stream.cancel()
+		old := e.active()
+		for i, numbered := range []string{"local_ext_authz", "local_ext_authz~2"} {
+			name, cluster := old.authorizers[i], e.clusters[old.authorizers[i]]
+			delete(e.clusters, name)
+			delete(e.versions[clusterType], name)
+			old.authorizers[i], e.clusters[numbered], e.versions[clusterType][numbered] = numbered, cluster, "old"
+		}
+		old.listener = "old"
+		a.restart()
+		e.connect(a.server)
+		e.expectAuthorizersUntilDrained([]uint32{1, 2}, []uint32{1, 2})
+	})
+}
+
 func TestKeptAuthorizersAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, e := newTestAgent(t), newModelEnvoy(t, 40)

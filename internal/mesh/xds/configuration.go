@@ -48,7 +48,9 @@ type configuration struct {
 
 // newConfiguration returns a configuration that the caller must close.
 func newConfiguration(server *Server, id proxystate.Identity, envoy resources.Series, log *slog.Logger) *configuration {
-	return &configuration{server: server, id: id, envoy: envoy, log: log, delta: newDeltaState()}
+	c := &configuration{server: server, id: id, envoy: envoy, log: log, delta: newDeltaState()}
+	c.delta.clusters.spares = c.authorizers.keeps
+	return c
 }
 
 func (c *configuration) close() {
@@ -73,6 +75,9 @@ func (c *configuration) responses(now time.Time) []*response {
 }
 
 func (c *configuration) resourceResponses(now time.Time) []*response {
+	if !c.delta.clusters.hasResponded() {
+		c.authorizers.adopt(c.delta.clusters.obsolete())
+	}
 	if c.authorizers.expire(now) {
 		c.update(c.generate)
 	}

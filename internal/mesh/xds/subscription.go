@@ -23,6 +23,7 @@ const (
 type subscription struct {
 	typeURL string
 	desired map[string]*discoveryv3.Resource
+	spares  func(name string) bool // reports whether the proxy keeps a resource that is not desired; may be nil, and is set once
 
 	started   bool
 	names     map[string]bool
@@ -196,7 +197,7 @@ func (s *subscription) awaitsAck(name string) bool {
 // obsolete lists the resources that the proxy has and should not have.
 func (s *subscription) obsolete() (names []string) {
 	for name := range s.held {
-		if s.desired[name] == nil {
+		if s.desired[name] == nil && (s.spares == nil || !s.spares(name)) {
 			names = append(names, name)
 		}
 	}

@@ -31,6 +31,7 @@ import (
 )
 
 const (
+	extAuthzName             = "builtin/ext-authz"
 	localAuthorizerCluster   = "local_ext_authz"
 	defaultAuthorizerTimeout = time.Second
 )
@@ -170,7 +171,9 @@ func (a *parsedExtAuthz) checkFor(proxy *catalog.Instance) error {
 func (a *parsedExtAuthz) Apply(p *Proxy) error {
 	var cluster string
 	if a.service == "" {
-		cluster = p.addCluster(localAuthorizerCluster, a.localCluster)
+		cluster = a.localClusterName(p.Extensions)
+		c := a.localCluster(cluster)
+		p.Clusters, p.Changed = append(p.Clusters, c), append(p.Changed, c)
 	} else if cluster = p.UpstreamClusters[a.service]; cluster == "" {
 		return a.errNoUpstream()
 	}
@@ -203,6 +206,38 @@ func (a *parsedExtAuthz) insertNetwork(chain *listenerv3.FilterChain, filter *ht
 	added := &listenerv3.Filter{Name: "envoy.filters.network.ext_authz", ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: config}}
 	chain.Filters, err = insert(chain.Filters, a.InsertOptions, added)
 	return err
+}
+
+// localClusterName returns Consul's name for a proxy's only local authorizer. Draining chains keep calling a cluster by its name, so
+// each of several is named after its address, not its position. An invalid extension counts, because it may have been valid for them.
+func (a *parsedExtAuthz) localClusterName(all []catalog.EnvoyExtension) string {
+	name := a.clusterNameByAddress()
+	for _, x := range all {
+		if x.Name != extAuthzName {
+			continue
+		}
+		parsed, _ := Parse(x)
+		other, valid := parsed.(*parsedExtAuthz)
+		if !valid || (other.service == "" && other.clusterNameByAddress() != name) {
+			return name
+		}
+	}
+	return localAuthorizerCluster
+}
+
+// clusterNameByAddress has no dots or colons: the name is part of metric names, and is the default authority of gRPC calls.
+func (a *parsedExtAuthz) clusterNameByAddress() string {
+	protocol := "http"
+	if a.Config.GRPCService != nil {
+		protocol = "grpc"
+	}
+	host := strings.ReplaceAll(strings.ReplaceAll(a.host, ".", "_"), ":", "_")
+	return fmt.Sprintf("%s~%s_%s_%d", localAuthorizerCluster, protocol, host, a.port)
+}
+
+// IsLocalAuthorizer reports whether a cluster's name is one that this or an earlier release gives to an authorizer with a URI.
+func IsLocalAuthorizer(cluster string) bool {
+	return cluster == localAuthorizerCluster || strings.HasPrefix(cluster, localAuthorizerCluster+"~")
 }
 
 // localCluster tries both addresses of localhost, because the authorizer may listen on either.

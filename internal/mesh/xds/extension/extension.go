@@ -34,7 +34,7 @@ func builtins(name string) builtin {
 	switch name {
 	case "builtin/lua":
 		return builtin{parse: parseLua, gateways: []string{catalog.APIGateway}}
-	case "builtin/ext-authz":
+	case extAuthzName:
 		return builtin{parse: parseExtAuthz, directions: func(map[string]any) (bool, bool) { return true, false }}
 	case "builtin/property-override":
 		return builtin{parse: parsePropertyOverride, harmless: true, directions: patchDirections}

@@ -9,12 +9,15 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
+
+	"lictor/catalog"
 )
 
 // A Proxy is what extensions see of one proxy.
 type Proxy struct {
 	Resources        []*Resource
-	UpstreamClusters map[string]string // the default cluster of each upstream service
+	Extensions       []catalog.EnvoyExtension // all that are configured, whether or not they can be applied
+	UpstreamClusters map[string]string        // the default cluster of each upstream service
 	// DenyPlaintext closes the chain of permissive mutual TLS, for an extension that controls access but cannot be inserted there.
 	DenyPlaintext func(chain *listenerv3.FilterChain, cause error)
 
@@ -33,16 +36,6 @@ type Resource struct {
 
 func (r *Resource) carries(inbound bool) bool {
 	return (inbound && r.Inbound) || (!inbound && r.Outbound)
-}
-
-// addCluster adds the cluster that build returns for a name, and returns that name. It has a suffix if another cluster has taken it.
-func (p *Proxy) addCluster(name string, build func(name string) *clusterv3.Cluster) string {
-	c := build(name)
-	for n := 2; slices.ContainsFunc(p.Clusters, func(other *clusterv3.Cluster) bool { return other.Name == c.Name && !proto.Equal(other, c) }); n++ {
-		c = build(fmt.Sprint(name, "~", n))
-	}
-	p.Clusters, p.Changed = append(p.Clusters, c), append(p.Changed, c)
-	return c.Name
 }
 
 // editChains calls edit once for each filter chain of a direction. The listeners of a gateway share theirs.

@@ -142,10 +142,11 @@ func (g *generator) applyExtensions() error {
 	if !g.isExtended() {
 		return nil
 	}
-	p := &extension.Proxy{UpstreamClusters: g.upstreamClusters, DenyPlaintext: func(chain *listenerv3.FilterChain, cause error) {
+	p := &extension.Proxy{Extensions: g.snap.Service.Proxy.EnvoyExtensions, UpstreamClusters: g.upstreamClusters}
+	p.DenyPlaintext = func(chain *listenerv3.FilterChain, cause error) {
 		g.warnf("denying plaintext connections despite permissive MutualTLSMode: an Envoy extension cannot check them: %v", cause)
 		chain.Filters = g.closedFilters()
-	}}
+	}
 	for _, m := range g.set.extensible(Set{}) {
 		l, _ := m.(*listenerv3.Listener)
 		if r := g.offered[keyOf(m)]; r != nil && !slices.Contains(g.closed, l) {

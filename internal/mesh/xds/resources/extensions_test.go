@@ -2,6 +2,7 @@ package resources
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"lictor/catalog"
@@ -46,7 +47,16 @@ func TestExtensions(t *testing.T) {
 			inbound + "...http.rbac...cluster_name:local_ext_authz},timeout:1s...failure_mode_allow:true...[consul]...router"}},
 		"authorizer on TCP": {extensions: authorizerAt(local, ""), tcp: true, want: []string{inbound + "...network.rbac...network.ext_authz...tcp_proxy"}},
 		"two authorizers": {extensions: authorizerAt(local, "") + "," + authorizerAt(`"URI":"localhost:8"`, ""),
-			want: []string{"cluster{name:local_ext_authz~2,type:LOGICAL_DNS", inbound + "...name:local_ext_authz}...name:local_ext_authz~2}"}},
+			want: []string{"cluster{name:local_ext_authz~grpc_localhost_8,type:LOGICAL_DNS",
+				inbound + "...name:local_ext_authz~grpc_127_0_0_1_9}...name:local_ext_authz~grpc_localhost_8}"}, absent: []string{"name:local_ext_authz,"}},
+		"one address twice": {extensions: authorizerAt(local, ""), own: authorizerAt(local+`,"Timeout":"2s"`, ""),
+			want: []string{inbound + "...name:local_ext_authz}...name:local_ext_authz}"}, absent: []string{"local_ext_authz~"}},
+		"one address with two protocols": {extensions: authorizerAt(local, ""), own: strings.Replace(authorizerAt(local, ""), "Grpc", "Http", 1),
+			want: []string{"cluster{name:local_ext_authz~grpc_127_0_0_1_9,...http2", "cluster{name:local_ext_authz~http_127_0_0_1_9,"}},
+		"local and upstream authorizer": {extensions: authorizerAt(`"Service":{"Name":"api"}`, ""), own: authorizerAt(local, ""),
+			want: []string{"cluster{name:local_ext_authz,"}, absent: []string{"local_ext_authz~"}},
+		"valid and invalid authorizer": {extensions: authorizerAt(local, ""), own: authorizerAt(`"URI":"localhost"`, ""),
+			want: []string{inbound + "..." + closed}, absent: []string{"name:local_ext_authz,"}},
 		"upstream authorizer": {extensions: authorizerAt(`"Service":{"Name":"api"}`, `,"InsertOptions":{"Location":"First"}`),
 			want: []string{inbound + "...cluster_name:api.default.dc1...http.rbac"}, absent: []string{"local_ext_authz"}},
 		"before RBAC": {extensions: authorizerAt(local, `,"InsertOptions":{"Location":"BeforeFirstMatch","FilterName":"envoy.filters.http.rbac"}`),
