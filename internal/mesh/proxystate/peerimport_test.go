@@ -21,7 +21,8 @@ type importFromWest struct {
 func (c importFromWest) Apply(tx *state.Tx) (any, error) {
 	mesh := catalog.PeerMesh{Peer: "west", Trust: &catalog.PeerTrust{TrustDomains: []string{"wtd"}, Datacenter: "dc9", LocalName: "east"}}
 	for _, port := range c.gatewayPorts {
-		mesh.Gateways = append(mesh.Gateways, catalog.PeerGateway{Node: "edge", LAN: catalog.ServiceAddress{Address: "192.0.2.7", Port: port}, Status: catalog.Passing})
+		mesh.Gateways = append(mesh.Gateways, catalog.PeerGateway{Node: "edge", LAN: catalog.ServiceAddress{Address: "192.0.2.7", Port: port},
+			Status: catalog.Passing})
 	}
 	catalog.PutPeerMesh(tx, mesh)
 	catalog.PutPeerService(tx, catalog.PeerService{Peer: "west", Service: "front", Protocol: "http"})

@@ -86,7 +86,8 @@ func TestUnreachablePeerGatewayIsEjected(t *testing.T) {
 	requireLines(t, importingSidecar(t, apiUpstream), "{name:api.default.west..."+ejectHalf)
 	requireLines(t, importingSidecar(t, apiUpstream, apiIsLocal), "{name:api.default.west..."+ejectHalf)
 	requireLines(t, importingSidecar(t, dbUpstream, dbThenPeer), "{name:failover-target~0...outlier_detection:{}", "{name:failover-target~1..."+ejectHalf)
-	requireLines(t, importingSidecar(t, apiUpstream, peerThenDB), "{name:failover-target~0...max_ejection_percent:100", "{name:failover-target~1...outlier_detection:{}")
+	requireLines(t, importingSidecar(t, apiUpstream, peerThenDB), "{name:failover-target~0...max_ejection_percent:100",
+		"{name:failover-target~1...outlier_detection:{}")
 	requireLines(t, importingSidecar(t, apiOwnChecks), "{name:api.default.west...outlier_detection:{consecutive_5xx:7}")
 	requireLines(t, importingGateway(t), "{name:sni,..."+ejectHalf)
 }
