@@ -18,15 +18,16 @@ const maxGateways, maxGatewayAddresses = 128, maxAddresses / 2
 // serverNamePattern matches what newIdentity produces, and no other name by which a gateway routes.
 var serverNamePattern = regexp.MustCompile(`^server\.[\w-]{1,128}\.peering\.[0-9a-f-]{36}\.consul$`)
 
-// Gateways watches and returns this cluster's mesh gateways that have valid addresses. If there are many, the critical ones come last.
-func Gateways(tx *state.Tx) (gateways []catalog.PeerGateway) {
+// Gateways watches and returns this cluster's mesh gateways that have valid addresses, without those whose agents are too old for peers.
+// If there are many, the critical ones come last.
+func Gateways(tx *state.Tx, agents Agents) (gateways []catalog.PeerGateway) {
 	entries, _ := catalog.KindEntries(tx, catalog.MeshGatewayKind)
 	for _, e := range entries {
 		n, s, wan := e.Node, e.Service, e.Service.TaggedAddresses["wan"]
 		g := catalog.PeerGateway{Node: n.Node, NodeID: n.ID, NodeAddress: n.Address, Status: cmp.Or(OverallStatus(e), catalog.Passing),
 			LAN: catalog.ServiceAddress{Address: cmp.Or(s.Address, n.Address), Port: s.Port},
 			WAN: catalog.ServiceAddress{Address: cmp.Or(wan.Address, s.Address, n.TaggedAddresses["wan"], n.Address), Port: cmp.Or(wan.Port, s.Port)}}
-		if ValidateGateway(&g) == nil {
+		if ValidateGateway(&g) == nil && !agents.TooOld(n.Node) {
 			gateways = append(gateways, g)
 		}
 	}
@@ -37,8 +38,8 @@ func Gateways(tx *state.Tx) (gateways []catalog.PeerGateway) {
 	return gateways[:min(len(gateways), maxGateways)]
 }
 
-func gatewayAddresses(tx *state.Tx, of func(catalog.PeerGateway) catalog.ServiceAddress) (addresses []string) {
-	for _, g := range Gateways(tx) {
+func gatewayAddresses(tx *state.Tx, agents Agents, of func(catalog.PeerGateway) catalog.ServiceAddress) (addresses []string) {
+	for _, g := range Gateways(tx, agents) {
 		addresses = appendNew(addresses, net.JoinHostPort(of(g).Address, strconv.Itoa(of(g).Port)))
 	}
 	return addresses[:min(len(addresses), maxGatewayAddresses)]
@@ -54,11 +55,11 @@ func appendNew(all []string, more ...string) []string {
 }
 
 // Advertise returns the addresses that an acceptor lists, and how many of them, from the first, are those of its mesh gateways.
-func Advertise(tx *state.Tx, mesh bool, servers []string) (addresses []string, gateways int) {
+func Advertise(tx *state.Tx, mesh bool, servers []string, agents func() Agents) (addresses []string, gateways int) {
 	if !mesh || !configentry.NewLookup(tx).PeersThroughGateways() {
 		return servers, 0
 	}
-	addresses = gatewayAddresses(tx, func(g catalog.PeerGateway) catalog.ServiceAddress { return g.WAN })
+	addresses = gatewayAddresses(tx, agents(), func(g catalog.PeerGateway) catalog.ServiceAddress { return g.WAN })
 	return slices.Concat(addresses, servers[:min(len(servers), maxAddresses-len(addresses))]), len(addresses)
 }
 
@@ -74,10 +75,10 @@ type DialGroup struct {
 }
 
 // DialGroups lists the ways to an acceptor in order of preference: this cluster's gateways, the acceptor's, and its servers.
-func DialGroups(tx *state.Tx, p *Peering) []DialGroup {
+func DialGroups(tx *state.Tx, p *Peering, agents func() Agents) []DialGroup {
 	groups := p.directGroups()
 	if DialsThroughGateways(tx, p) {
-		local := gatewayAddresses(tx, func(g catalog.PeerGateway) catalog.ServiceAddress { return g.LAN })
+		local := gatewayAddresses(tx, agents(), func(g catalog.PeerGateway) catalog.ServiceAddress { return g.LAN })
 		groups = slices.Insert(groups, 0, DialGroup{local, p.triesPerGateway()})
 	}
 	return slices.DeleteFunc(groups, func(g DialGroup) bool { return len(g.Addresses) == 0 })

@@ -36,6 +36,8 @@ func withGateways(t *testing.T, through bool, statuses ...string) *state.Tx {
 	return log.DB().Read()
 }
 
+func noAgents() Agents { return nil }
+
 func TestDialGroups(t *testing.T) {
 	servers, both := []string{"s1:1", "s2:1"}, []string{"g:1", "s1:1", "s2:1"}
 	for name, c := range map[string]struct {
@@ -53,7 +55,7 @@ func TestDialGroups(t *testing.T) {
 		"manual addresses": {true, Peering{Mesh: true, PeerServerAddresses: both, Gateways: 1, ManualServerAddresses: []string{"m:1"}},
 			"[{[lan0:1] 2} {[m:1] 1}]", "[m:1]"},
 	} {
-		groups, targets := DialGroups(withGateways(t, c.through, catalog.Passing), &c.peering), c.peering.GatewayTargets()
+		groups, targets := DialGroups(withGateways(t, c.through, catalog.Passing), &c.peering, noAgents), c.peering.GatewayTargets()
 		if fmt.Sprint(groups) != c.groups || fmt.Sprint(targets) != c.targets {
 			t.Errorf("%s: got %v and %v, want %s and %s", name, groups, targets, c.groups, c.targets)
 		}
@@ -63,14 +65,30 @@ func TestDialGroups(t *testing.T) {
 func TestAdvertisedAddressesAreBoundedAndPreferHealthyGateways(t *testing.T) {
 	tx := withGateways(t, true, append(slices.Repeat([]string{catalog.Critical}, maxGateways+1), catalog.Passing)...)
 	servers := slices.Repeat([]string{"server:1"}, maxAddresses)
-	addresses, gateways := Advertise(tx, true, servers)
+	addresses, gateways := Advertise(tx, true, servers, noAgents)
 	if ValidateAddresses(addresses) != nil || addresses[0] != fmt.Sprintf("wan%d:2", maxGateways+1) || addresses[gateways] != "server:1" {
 		t.Errorf("%d gateways in %v", gateways, addresses)
 	}
-	if err := ValidateGatewayCount(len(Gateways(tx))); err != nil {
+	if err := ValidateGatewayCount(len(Gateways(tx, nil))); err != nil {
 		t.Error(err)
 	}
-	if addresses, gateways := Advertise(tx, false, servers); gateways != 0 || !slices.Equal(addresses, servers) {
+	if addresses, gateways := Advertise(tx, false, servers, noAgents); gateways != 0 || !slices.Equal(addresses, servers) {
 		t.Errorf("a peering without mesh traffic lists %d gateways in %v", gateways, addresses)
+	}
+}
+
+// The gateways of older agents come first, and must not use up the limits. The last gateway has no agent.
+func TestGatewaysOfOlderAgentsAreNotListed(t *testing.T) {
+	tx := withGateways(t, true, slices.Repeat([]string{catalog.Passing}, maxGateways+2)...)
+	agents := Agents{}
+	for i := range maxGateways + 1 {
+		agents[fmt.Sprintf("n%03d", i)] = i == maxGateways
+	}
+	read := func() Agents { return agents }
+	if addresses, gateways := Advertise(tx, true, []string{"s:1"}, read); fmt.Sprint(addresses, gateways) != "[wan128:2 wan129:2 s:1] 2" {
+		t.Errorf("the acceptor lists %d gateways in %v", gateways, addresses)
+	}
+	if groups := DialGroups(tx, &Peering{Mesh: true, PeerServerAddresses: []string{"s:1"}}, read); fmt.Sprint(groups) != "[{[lan128:1 lan129:1] 1} {[s:1] 1}]" {
+		t.Errorf("the dialer tries %v", groups)
 	}
 }

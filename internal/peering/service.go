@@ -81,6 +81,7 @@ type Service struct {
 	MeshByDefault  bool // peering.mesh_by_default
 	Datacenter     string
 	Addresses      func() []string // gRPC TLS addresses of this cluster's servers
+	Agents         func() Agents
 	RequireFeature func(ctx context.Context, name string) error
 	Dialer         Dialer
 }
@@ -153,7 +154,7 @@ func (s *Service) GenerateToken(ctx context.Context, az acl.Authorizer, r *Reque
 	if mesh != was {
 		offer.Mesh = &mesh
 	}
-	t.ServerAddresses, t.Gateways = Advertise(s.Log.DB().ReadUnwatched(), mesh, t.ServerAddresses)
+	t.ServerAddresses, t.Gateways = Advertise(s.Log.DB().ReadUnwatched(), mesh, t.ServerAddresses, s.Agents)
 	id, err := s.Log.Apply(ctx, offer)
 	if err != nil {
 		return "", err

@@ -49,6 +49,7 @@ type cluster struct {
 	mu         sync.Mutex        // guards the fields below
 	tokens     map[string]string // rules by secret
 	down       bool
+	releases   peermesh.Agents
 	registered Registration
 	changed    chan struct{}
 }
@@ -70,7 +71,7 @@ func newCluster(t *testing.T) *cluster {
 	view.Handle(views, configentry.MatchQuery, c.entries.Match)
 	view.Handle(views, discoverychain.Query, discoverychain.Service{Datacenter: "dc1"}.Get)
 	c.manager = NewManager(Options{Views: views, Log: slog.New(slog.NewTextHandler(&c.logged, nil)), Local: c.local, Leaf: c.leaf,
-		DefaultToken: func() string { return "" }, Node: "n", Datacenter: "dc1"})
+		DefaultToken: func() string { return "" }, Node: "n", Datacenter: "dc1", Agents: c.agents})
 	t.Cleanup(func() { c.manager.Wait(); views.Stop() })
 	c.intend("allow")
 	c.addSidecar("db", "n1")
@@ -116,6 +117,12 @@ func (c *cluster) local(string) (Registration, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.registered, c.changed
+}
+
+func (c *cluster) agents() peermesh.Agents {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.releases
 }
 
 type leasedToken struct {

@@ -118,7 +118,11 @@ func (b *builder) endpoints(key EndpointKey) []*catalog.Entry {
 	}
 	if key.MeshGateways {
 		req := summary.DumpRequest{Kind: catalog.MeshGatewayKind, UseKind: true, NoGateways: true}
-		return b.setEndpoints(key, queryIn(b, key.Datacenter, summary.ServiceDumpQuery, req, func(d summary.Dump) ([]*catalog.Entry, error) { return d.Entries, nil }))
+		r := queryIn(b, key.Datacenter, summary.ServiceDumpQuery, req, func(d summary.Dump) ([]*catalog.Entry, error) { return d.Entries, nil })
+		if key.ForPeers {
+			r.value, r.former = b.gatewaysForPeers(r.value), b.gatewaysForPeers(r.former)
+		}
+		return b.setEndpoints(key, r)
 	}
 	req := catalog.ServiceHealth{Service: key.Service, Filter: key.Filter, Connect: key.Connect, Peer: key.Peer, Imported: key.Peer != "", FilterDenied: key.Peer != ""}
 	return b.setEndpoints(key, queryIn(b, key.Datacenter, catalog.ServiceHealthQuery, req, rows))

@@ -105,11 +105,21 @@ func (b *builder) exportedChain(service string) *Upstream {
 
 // endpointsForPeers adds those of some instances that can get a peer's traffic, under a key of their own.
 func (b *builder) endpointsForPeers(key EndpointKey, http bool) EndpointKey {
-	agents := read[peermesh.Agents](b, sourceKey{name: "agent releases"}, b.watch.manager.agentsFeed).required()
+	agents := b.agents()
 	entries := slices.DeleteFunc(slices.Clone(b.endpoints(key)), func(e *catalog.Entry) bool { return !agents.Accept(e, http) })
 	key.ForPeers = true
 	b.Endpoints[key] = entries
 	return key
+}
+
+// gatewaysForPeers returns the mesh gateways of this datacenter that can pass a call on to a peer.
+func (b *builder) gatewaysForPeers(gateways []*catalog.Entry) []*catalog.Entry {
+	agents := b.agents()
+	return slices.DeleteFunc(slices.Clone(gateways), func(e *catalog.Entry) bool { return agents.TooOld(e.Node.Node) })
+}
+
+func (b *builder) agents() peermesh.Agents {
+	return read[peermesh.Agents](b, sourceKey{name: "agent releases"}, b.watch.manager.agentsFeed).required()
 }
 
 func (m *Manager) agentsFeed(ctx context.Context, publish func(any)) (err error) {

@@ -116,7 +116,7 @@ func (b *builder) locatePeerTarget(p *PeerTarget, t *discoverychain.Target) Targ
 		b.endpoints(target.PeerGateways)
 	}
 	if t.MeshGateway.Mode == "local" {
-		target.Gateways = EndpointKey{Datacenter: b.Datacenter, MeshGateways: true}
+		target.Gateways = EndpointKey{Datacenter: b.Datacenter, MeshGateways: true, ForPeers: true}
 		b.endpoints(target.Gateways)
 	}
 	return target

@@ -4,13 +4,11 @@ package peermesh
 
 import (
 	"encoding/json"
-	"slices"
-	"strings"
 	"time"
 
-	"lictor/catalog"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/peering"
 	"lictor/internal/rpc"
 )
 
@@ -49,23 +47,8 @@ func document(value any, index uint64) (configentry.Document, uint64, error) {
 // AgentsInterval is how often Agents are read again.
 const AgentsInterval = 2 * time.Second
 
-// Agents says for each agent, by its lower-case name, whether its release can serve proxies that peers call. The sidecar of an older
-// one would ignore a peer's deny.
-type Agents map[string]bool
-
-// Accept reports whether an instance in the result of a connect query can get a peer's traffic. On a node without an agent, the servers
-// configure the proxy.
-func (a Agents) Accept(e *catalog.Entry, http bool) bool {
-	s := e.Service
-	isEnvoy := s.Kind == catalog.ConnectProxy && s.Meta[catalog.BuiltinProxyMeta] == "" && s.Proxy.Config["envoy_public_listener_json"] == nil
-	if !isEnvoy && (s.Kind != catalog.TerminatingGateway || !http) {
-		return false
-	}
-	if current, known := a[strings.ToLower(e.Node.Node)]; known {
-		return current
-	}
-	return !slices.ContainsFunc(e.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth })
-}
+// Agents says which agents can serve proxies that peers call.
+type Agents = peering.Agents
 
 // IsLocal reports whether a target is in this datacenter's mesh. A gateway passes a peer's traffic to no other.
 func IsLocal(t *discoverychain.Target, datacenter string) bool {

@@ -139,7 +139,7 @@ func probes(t *testing.T) map[string]probe {
 			return fmt.Sprint(names), max(index, 1)
 		},
 		"own trust and gateways": func(tx *state.Tx) (string, uint64) {
-			return string(must(json.Marshal([]any{must(TrustFor(tx, "dc1", "a")), peering.Gateways(tx)}))), 0
+			return string(must(json.Marshal([]any{must(TrustFor(tx, "dc1", "a")), peering.Gateways(tx, nil)}))), 0
 		},
 	}
 }

@@ -96,7 +96,7 @@ func (m *Manager) dropRoute(ctx context.Context, id string) {
 
 // dialGroups returns only the preferred group until gatewayHeadStart has passed since start.
 func (m *Manager) dialGroups(p *peering.Peering, start time.Time) []peering.DialGroup {
-	groups := peering.DialGroups(m.read(), p)
+	groups := peering.DialGroups(m.read(), p, m.Agents)
 	if time.Since(start) < gatewayHeadStart {
 		return groups[:min(1, len(groups))]
 	}

@@ -25,7 +25,7 @@ type meshExport struct {
 	problems  map[string]bool                 // that the last round has logged
 }
 
-// awaitChange also returns when an agent's release may have changed the health of an export, because gossip is not part of the state.
+// awaitChange also returns when an agent's release may have changed the gateways or the health of an export, because gossip is not part of the state.
 func (e *exporter) awaitChange(ctx context.Context, watch *state.WatchSet) error {
 	if !e.peer.Mesh {
 		return watch.Wait(ctx)
@@ -64,7 +64,7 @@ func (e *exporter) meshRound(tx *state.Tx, names []string) error {
 		m.services = nil
 		return nil
 	}
-	e.queuePeer(trust, peering.Gateways(tx))
+	e.queuePeer(trust, peering.Gateways(tx, m.agents))
 	services, problems := m.evaluator.Services(tx, names)
 	e.logProblems(problems)
 	for _, name := range slices.Sorted(maps.Keys(m.services)) {

@@ -89,7 +89,7 @@ func (s *session) heartbeat(ctx context.Context) error {
 // advertise adds the acceptor's addresses to an update.
 func (s *session) advertise(u *update) {
 	if !s.peer.Dials() {
-		u.Addresses, u.Gateways = peering.Advertise(s.read(), s.peer.Mesh, s.Addresses())
+		u.Addresses, u.Gateways = peering.Advertise(s.read(), s.peer.Mesh, s.Addresses(), s.Agents)
 	}
 }
 
