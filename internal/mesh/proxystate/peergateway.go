@@ -129,9 +129,10 @@ func (m *Manager) agentsFeed(ctx context.Context, publish func(any)) (err error)
 	return err
 }
 
-// gatewayLeaf sets Config.Leaf to the certificate with which the gateway speaks for peers, and reports whether there is one.
+// gatewayLeaf sets Config.Leaf to the certificate with which the gateway speaks for peers, and reports whether it may have one.
+// Until the CA has signed, the Leaf has no CertPEM. Envoy may still have a certificate from an earlier stream.
 func (b *builder) gatewayLeaf() bool {
-	const problem = "HTTP services are not exported to peers: the gateway's tokens need mesh:write, and the CA must sign its certificate"
+	const problem = "HTTP services are not exported to peers: the gateway's tokens need mesh:write"
 	if b.Leaf == nil && b.stream.Allow(acl.Mesh, "", acl.Write) {
 		base := &ca.Leaf{ServiceURI: ca.MeshGatewayID(b.Roots.TrustDomain, b.Datacenter).String()}
 		key := sourceKey{name: leafSource, datacenter: b.Datacenter, args: [2]string{base.ServiceURI, b.Roots.ActiveRootID}}
@@ -139,8 +140,9 @@ func (b *builder) gatewayLeaf() bool {
 		if r.ok || denied(r.err) {
 			b.watch.gatewayLeaf = r.value
 		}
-		if b.Leaf = b.watch.gatewayLeaf; b.Leaf == nil { // after a rotation, the last one serves until the CA has signed
+		if b.Leaf = b.watch.gatewayLeaf; b.Leaf == nil && !denied(r.err) { // after a rotation, the last one serves until the CA has signed
 			r.optional()
+			b.Leaf = base
 		}
 	}
 	if b.Leaf == nil && !slices.Contains(b.Problems, problem) {

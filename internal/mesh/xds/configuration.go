@@ -50,6 +50,7 @@ type configuration struct {
 func newConfiguration(server *Server, id proxystate.Identity, envoy resources.Series, log *slog.Logger) *configuration {
 	c := &configuration{server: server, id: id, envoy: envoy, log: log, delta: newDeltaState()}
 	c.delta.clusters.spares = c.authorizers.keeps
+	c.generator.HasCluster = c.delta.clusters.mayHave
 	return c
 }
 

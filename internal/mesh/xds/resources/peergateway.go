@@ -20,8 +20,11 @@ import (
 
 // addExports adds the clusters and routes of the services that peers call, and returns their filter chains.
 func (g meshGateway) addExports() (chains []*listenerv3.FilterChain) {
-	before := len(g.set.Clusters)
+	before, withHTTP := len(g.set.Clusters), g.servesHTTPExports()
 	for _, s := range g.snap.MeshGateway.Peering.Exports {
+		if !s.WithoutTLS && !withHTTP {
+			continue
+		}
 		var added []*listenerv3.FilterChain
 		add := func() error {
 			g.addChain(g.withMatchableTargets(s.Upstream), upstreamConfig{Limits: g.snap.MeshGateway.Limits})
@@ -48,6 +51,29 @@ func (g meshGateway) addExports() (chains []*listenerv3.FilterChain) {
 		chains = append(chains, filterChain(matchSNI(nameSet{}.claim(names)...), g.closedFilters()...))
 	}
 	return chains
+}
+
+// servesHTTPExports reports whether the gateway has a certificate for them. While the CA cannot sign, an Envoy that has the cluster of
+// an HTTP export keeps its secret. Any other would wait 15 s for the secret, and delay all its updates meanwhile.
+func (g meshGateway) servesHTTPExports() bool {
+	if g.endpointsOnly || g.snap.Leaf == nil || g.snap.Leaf.CertPEM != "" {
+		return true
+	}
+	if g.envoy >= sinceMeshSecrets && g.hasCluster != nil && slices.ContainsFunc(g.snap.MeshGateway.Peering.Exports, g.hasTLSCluster) {
+		g.warnf("the CA has not signed the gateway's certificate: HTTP services are exported to peers until Envoy's current one expires")
+		return true
+	}
+	g.warnf("HTTP services are not exported to peers until the CA signs the gateway's certificate")
+	return false
+}
+
+func (g meshGateway) hasTLSCluster(s proxystate.ExportedService) bool {
+	for _, target := range s.Chain.Targets {
+		if !s.WithoutTLS && g.hasCluster(target.Name) {
+			return true
+		}
+	}
+	return false
 }
 
 // withMatchableTargets removes the endpoints of an HTTP chain's targets whose clusters addExports cannot close, because Envoy rejects a
