@@ -56,17 +56,23 @@ type serfDelegate struct {
 
 // NotifyMsg implements memberlist.Delegate.
 func (d serfDelegate) NotifyMsg(msg []byte) {
-	d.Delegate.NotifyMsg(msg)
 	if len(msg) == 0 || (msg[0] != leaveIntentType && msg[0] != joinIntentType) {
+		d.Delegate.NotifyMsg(msg)
 		return
 	}
 	var intent struct {
 		LTime uint64
 		Node  string
+		Prune bool
 	}
 	if validate.Decode(msg[1:], &intent) != nil {
+		d.Delegate.NotifyMsg(msg)
 		return
 	}
+	if intent.Prune && msg[0] == leaveIntentType && d.pool.postponePrune(intent.Node, intent.LTime) {
+		return
+	}
+	d.Delegate.NotifyMsg(msg)
 	d.pool.table.NoteIntent(intent.Node, msg[0] == leaveIntentType)
 	if msg[0] == joinIntentType {
 		d.pool.pendingLeaves.drop(intent.Node, intent.LTime)

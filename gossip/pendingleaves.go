@@ -19,7 +19,7 @@ const (
 	pendingLeaveRounds = 10
 )
 
-// pendingLeaves holds an operator's force-leave requests for members that gossip still lists as alive.
+// pendingLeaves holds force-leave requests for members that gossip still lists as alive.
 type pendingLeaves struct {
 	added chan struct{}
 	delay time.Duration // from a failure until the request is due
@@ -52,6 +52,18 @@ func (p *Pool) RememberForceLeave(name string, prune bool) {
 	if !p.pendingLeaves.add(name, request) {
 		p.log.Warn("too many force-leave requests are pending: repeat this one when the member has failed", "member", name)
 	}
+}
+
+// postponePrune reports whether it has remembered another server's prune of a member that still counts as alive here, on which serf
+// would block. It does nothing in the LAN pool, where thousands of agents could repeat the request.
+func (p *Pool) postponePrune(name string, clock uint64) bool {
+	if p.cfg.Kind == LAN || name == p.cfg.memberName() {
+		return false
+	}
+	if m, known := p.Member(name); !known || (m.Status != StatusAlive && m.Status != StatusLeaving) {
+		return false
+	}
+	return p.pendingLeaves.add(name, &pendingLeave{prune: true, clock: clock, expires: time.Now().Add(p.maxDetectionTime())})
 }
 
 // maxDetectionTime is the time for two of memberlist's slowest probes and its longest suspicion.

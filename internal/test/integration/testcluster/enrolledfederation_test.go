@@ -176,6 +176,20 @@ func TestSecondaryWorksAloneAndCatchesUp(t *testing.T) {
 	})
 }
 
+// Much gossip is lost on the retired servers, so the leader's prune often overtakes a failure. Serf then sleeps with its lock held,
+// which hangs a test under fake time.
+func TestRetiredServersAreDroppedWithoutBlockingGossip(t *testing.T) {
+	runEnrolledFederation(t, 2, 3, func(f *enrolledFederation) {
+		dc1 := f.enrolled[0]
+		dc1.operate("PUT", "/datacenter/retire", `{"Name": "dc2", "Force": true}`)
+		dc1.Sleep(5 * time.Minute) // failure detection is slow with half of the members gone
+		if members := dc1.Leader().Get("/v1/agent/members?wan=1"); strings.Contains(members, `"Name":"dc2-`) {
+			f.Errorf("the leader still lists a retired server: %s", members)
+		}
+		f.enrolled[1].killAll()
+	})
+}
+
 func TestRetirementSurvivesARestore(t *testing.T) {
 	runEnrolledFederation(t, 3, 1, func(f *enrolledFederation) {
 		dc1, dc2, dc3 := f.enrolled[0], f.enrolled[1], f.enrolled[2]
