@@ -34,7 +34,8 @@ const (
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // trades memory for CPU
+	debug.SetGCPercent(400)   // trades memory for CPU
+	debug.SetTraceback("all") // shows where a seed hangs
 	m.Run()
 }
 
