@@ -72,7 +72,7 @@ type Upstream struct {
 	catalog.Upstream      // with central configuration merged in
 	Implicit         bool // allowed by intentions in transparent mode; it has no listener of its own
 
-	UnregisteredAuthorizer bool // it is implicit, an optional ext-authz extension calls it, and no target has an instance
+	UnregisteredAuthorizer bool // implicit only because an optional ext-authz extension calls it
 	WithoutTLS             bool // a mesh gateway passes the caller's TLS through
 
 	Chain   *discoverychain.Chain // nil for a prepared query

@@ -27,8 +27,9 @@ func (b *builder) implicitUpstreams() {
 			configured[u.DestinationName] = u
 		}
 	}
-	allowed := b.allowedUpstreams(false)
-	for _, name := range slices.Concat(allowed, b.unregisteredAuthorizers(allowed)) {
+	allowed := b.withoutUnregisteredAuthorizers(b.allowedUpstreams(false))
+	unregistered := b.unregisteredAuthorizers(allowed)
+	for _, name := range slices.Concat(allowed, unregistered) {
 		u, named := configured[name]
 		if !named {
 			u = catalog.Upstream{DestinationName: name, Config: configured["*"].Config, MeshGateway: configured["*"].MeshGateway}
@@ -36,11 +37,10 @@ func (b *builder) implicitUpstreams() {
 			continue
 		}
 		if up := b.upstream(u); up != nil {
-			up.Implicit = true
+			up.Implicit, up.UnregisteredAuthorizer = true, slices.Contains(unregistered, name)
 			b.Upstreams = append(b.Upstreams, up)
 		}
 	}
-	b.markUnregisteredAuthorizers()
 }
 
 // importedUpstreams adds the imported mesh services that the registration does not list. Their intentions are the peer's.

@@ -26,26 +26,26 @@ func (b *builder) unregisteredAuthorizers(allowed []string) (names []string) {
 	return names
 }
 
-// markUnregisteredAuthorizers sets Upstream.UnregisteredAuthorizer.
-func (b *builder) markUnregisteredAuthorizers() {
+// withoutUnregisteredAuthorizers removes the optional authorizers that are listed only for their resolver, router or splitter.
+// unregisteredAuthorizers decides about those.
+func (b *builder) withoutUnregisteredAuthorizers(allowed []string) []string {
 	for _, x := range b.Service.Proxy.EnvoyExtensions {
 		name := extension.OptionalAuthorizer(x)
-		for _, u := range b.Upstreams {
-			if u.Implicit && u.DestinationName == name {
-				u.UnregisteredAuthorizer = b.lacksInstances(u)
-			}
+		if i := slices.Index(allowed, name); i >= 0 && b.lacksInstances(name, true) && b.lacksInstances(name, false) {
+			allowed = slices.Concat(allowed[:i], allowed[i+1:])
 		}
 	}
+	return allowed
 }
 
-// lacksInstances reports whether all targets of an upstream are known to have no instance.
-func (b *builder) lacksInstances(u *Upstream) bool {
-	for _, t := range u.Targets {
-		if entries, loaded := b.Endpoints[t.Instances]; !loaded || len(entries) > 0 {
-			return false
-		}
+// lacksInstances reports whether a service is known to have no mesh instances, or with connect unset, no instances of its own.
+func (b *builder) lacksInstances(service string, connect bool) bool {
+	type empty bool // readsAllInstances decodes the same query to a bool
+	isEmpty := func(l catalog.Listing[*catalog.Entry]) (empty, error) {
+		entries, err := rows(l)
+		return empty(len(entries) == 0 && !l.Filtered), err
 	}
-	return true
+	return bool(query(b, catalog.ServiceHealthQuery, catalog.ServiceHealth{Service: service, Connect: connect}, isEmpty).optional())
 }
 
 // listsUpstream reports whether the registration has an upstream with a name. That may be in a peer or another datacenter, so the lack of

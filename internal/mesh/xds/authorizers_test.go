@@ -67,19 +67,31 @@ func TestListedAuthorizerDoesNotCountAsUnregistered(t *testing.T) {
 	}
 }
 
-func TestAuthorizerWithResolverIsReportedWhileItHasNoInstance(t *testing.T) {
+func TestResolverDoesNotMakeAnUnregisteredAuthorizerCountAsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newTestAgent(t)
-		a.put(`{"Kind": "service-intentions", "Name": "authz", "Sources": [{"Name": "web", "Action": "allow"}]}`)
-		a.put(`{"Kind": "service-resolver", "Name": "authz", "Failover": {"*": {"Service": "spare"}}}`)
+		a.put(`{"Kind": "service-intentions", "Name": "*", "Sources": [{"Name": "web", "Action": "allow"}]}`)
+		a.put(`{"Kind": "service-resolver", "Name": "authz", "ConnectTimeout": "1s"}`)
 		a.setSidecar(webSidecar(catalog.Proxy{Mode: "transparent",
 			EnvoyExtensions: []catalog.EnvoyExtension{grpcAuthorizer(map[string]any{"Service": map[string]any{"Name": "authz"}})}}))
-		if all := a.snapshot().Upstreams; len(all) != 1 || !all[0].UnregisteredAuthorizer {
-			t.Errorf("without instances, the upstreams are %+v", all)
+		authorizer := func() *proxystate.Upstream {
+			for _, u := range a.snapshot().Upstreams {
+				if u.DestinationName == "authz" {
+					return u
+				}
+			}
+			return nil
 		}
-		a.setInstance("spare", "v1", 1)
-		if all := a.snapshot().Upstreams; len(all) != 1 || all[0].UnregisteredAuthorizer {
-			t.Errorf("with a failover, the upstreams are %+v", all)
+		if u := authorizer(); u != nil {
+			t.Errorf("without an intention that names it, the authorizer is the upstream %+v", u)
+		}
+		a.put(`{"Kind": "service-intentions", "Name": "authz", "Sources": [{"Name": "web", "Action": "allow"}]}`)
+		if u := authorizer(); u == nil || !u.UnregisteredAuthorizer {
+			t.Errorf("with that intention, the upstream is %+v", u)
+		}
+		a.setInstance("authz", "v1", 1)
+		if u := authorizer(); u == nil || u.UnregisteredAuthorizer {
+			t.Errorf("with an instance, the upstream is %+v", u)
 		}
 	})
 }
