@@ -13,9 +13,12 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	aggregatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/aggregate/v3"
 	httpauthzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
 	networkauthzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/ext_authz/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	tcpproxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/grpc/codes"
@@ -36,11 +39,16 @@ type modelEnvoy struct {
 	refusesListeners bool   // as for a mistake in the access log's format
 	afterUpdate      func() // checks what must hold at all times
 
+	withholdsACKs bool       // of clusters, as while one of them lacks endpoints
+	withheld      []*request // until releaseACKs
+	created       int        // clusters, each of which keeps Envoy busy
+
 	stream     *modelStream
 	versions   map[string]map[string]string // by type and name
 	subscribed map[string][]string          // by type
 	clusters   map[string]*clusterv3.Cluster
 	ports      map[string][]uint32 // of each cluster's endpoints
+	routes     map[string][]string // that each listener names
 	filters    map[string]string   // encoded, by name
 	lastFilter map[string]string   // Envoy ignores a filter that equals the last one, even if it rejected that
 	chains     []*modelChain       // of the public listener; only the last can be active
@@ -77,13 +85,14 @@ func (s *modelStream) Recv() (*request, error) {
 
 func newModelEnvoy(t *testing.T, series uint32) *modelEnvoy {
 	return &modelEnvoy{t: t, series: series, id: "web-proxy", afterUpdate: func() {}, subscribed: map[string][]string{},
-		versions: map[string]map[string]string{clusterType: {}, endpointType: {}, listenerType: {}, filterType: {}},
+		versions: map[string]map[string]string{clusterType: {}, endpointType: {}, listenerType: {}, routeType: {}, filterType: {}},
+		routes:   map[string][]string{},
 		clusters: map[string]*clusterv3.Cluster{}, ports: map[string][]uint32{}, filters: map[string]string{}, lastFilter: map[string]string{}}
 }
 
 // connect opens a stream. It leaves the last one open, as after a network failure that only Envoy has noticed.
 func (e *modelEnvoy) connect(server *Server) {
-	s := &modelStream{requests: make(chan *request, 10), responses: make(chan *response, 100)}
+	s := &modelStream{requests: make(chan *request, 10), responses: make(chan *response, 1000)}
 	ctx, cancel := context.WithCancel(e.t.Context())
 	ended := make(chan struct{})
 	s.ctx, s.cancel = ctx, func() { cancel(); <-ended }
@@ -93,7 +102,7 @@ func (e *modelEnvoy) connect(server *Server) {
 	metadata := &structpb.Struct{Fields: map[string]*structpb.Value{"node_name": structpb.NewStringValue(e.node)}}
 	node := &corev3.Node{Id: e.id, Metadata: metadata, UserAgentName: "envoy", UserAgentVersionType: &corev3.Node_UserAgentBuildVersion{
 		UserAgentBuildVersion: &corev3.BuildVersion{Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: e.series}}}}
-	for _, typeURL := range []string{clusterType, endpointType, listenerType, filterType} {
+	for _, typeURL := range []string{clusterType, endpointType, listenerType, routeType, filterType} {
 		if names := e.subscribed[typeURL]; len(names) > 0 || typeURL == clusterType || typeURL == listenerType {
 			e.send(&request{Node: node, TypeUrl: typeURL, ResourceNamesSubscribe: names, InitialResourceVersions: maps.Clone(e.versions[typeURL])})
 		}
@@ -119,7 +128,7 @@ func (e *modelEnvoy) run(d time.Duration) {
 		case r := <-e.stream.responses:
 			e.handle(r)
 		case <-end:
-			e.answer(100)
+			e.answer(1000)
 			e.updateSubscriptions()
 			return
 		}
@@ -130,7 +139,18 @@ func (e *modelEnvoy) handle(r *response) {
 	synctest.Wait()
 	reply := e.apply(r)
 	e.updateSubscriptions()
+	if e.withholdsACKs && r.TypeUrl == clusterType {
+		e.withheld = append(e.withheld, reply)
+		return
+	}
 	e.send(reply)
+}
+
+func (e *modelEnvoy) releaseACKs() {
+	for _, reply := range e.withheld {
+		e.send(reply)
+	}
+	e.withholdsACKs, e.withheld = false, nil
 }
 
 func (e *modelEnvoy) apply(r *response) *request {
@@ -147,6 +167,7 @@ func (e *modelEnvoy) apply(r *response) *request {
 	}
 	for _, name := range r.RemovedResources {
 		delete(e.versions[r.TypeUrl], name)
+		delete(e.routes, name)
 		if r.TypeUrl == clusterType {
 			delete(e.clusters, name)
 			delete(e.ports, name)
@@ -176,7 +197,12 @@ func (e *modelEnvoy) accept(typeURL string, x *discoveryv3.Resource) bool {
 	}
 	switch m := e.unpack(x.Resource).(type) {
 	case *clusterv3.Cluster:
+		if e.clusters[x.Name] == nil {
+			e.created++
+		}
 		e.clusters[x.Name] = m
+	case *routev3.RouteConfiguration:
+		e.requireRouted(m)
 	case *endpointv3.ClusterLoadAssignment:
 		e.ports[x.Name] = nil
 		for _, endpoint := range m.Endpoints[0].LbEndpoints {
@@ -185,6 +211,7 @@ func (e *modelEnvoy) accept(typeURL string, x *discoveryv3.Resource) bool {
 	case *corev3.TypedExtensionConfig:
 		e.filters[x.Name] = body
 	case *listenerv3.Listener:
+		e.addListener(m)
 		if c := e.active(); x.Name == publicListener && (c == nil || c.listener != body) {
 			e.drain()
 			c = &modelChain{listener: body, callers: map[string]bool{}}
@@ -195,6 +222,41 @@ func (e *modelEnvoy) accept(typeURL string, x *discoveryv3.Resource) bool {
 		}
 	}
 	return true
+}
+
+// addListener records the routes of a listener, and requires the clusters that it names.
+func (e *modelEnvoy) addListener(l *listenerv3.Listener) {
+	e.routes[l.Name] = nil
+	for _, chain := range l.FilterChains {
+		switch m := e.unpack(chain.Filters[len(chain.Filters)-1].GetTypedConfig()).(type) {
+		case *tcpproxyv3.TcpProxy:
+			e.requireCluster(m.GetCluster())
+		case *hcmv3.HttpConnectionManager:
+			e.requireRouted(m.GetRouteConfig())
+			if rds := m.GetRds(); rds != nil {
+				e.routes[l.Name] = append(e.routes[l.Name], rds.RouteConfigName)
+			}
+		}
+	}
+}
+
+func (e *modelEnvoy) requireRouted(routes *routev3.RouteConfiguration) {
+	for _, host := range routes.GetVirtualHosts() {
+		for _, route := range host.Routes {
+			e.requireCluster(route.GetRoute().GetCluster())
+		}
+	}
+}
+
+func (e *modelEnvoy) requireCluster(name string) {
+	if name != "" && name != "unsupported_config" && e.clusters[name] == nil {
+		e.t.Fatalf("a route or listener arrived before the cluster %s", name)
+	}
+	if custom := e.clusters[name].GetClusterType(); custom != nil {
+		for _, member := range e.unpack(custom.TypedConfig).(*aggregatev3.ClusterConfig).Clusters {
+			e.requireCluster(member)
+		}
+	}
 }
 
 func (e *modelEnvoy) unpack(packed *anypb.Any) any {
@@ -268,6 +330,7 @@ func (e *modelEnvoy) updateSubscriptions() {
 	}
 	e.subscribe(endpointType, clusters)
 	e.subscribe(filterType, filters)
+	e.subscribe(routeType, slices.Concat(slices.Collect(maps.Values(e.routes))...))
 }
 
 func (e *modelEnvoy) subscribe(typeURL string, names []string) {

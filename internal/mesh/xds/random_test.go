@@ -14,11 +14,12 @@ import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 
 	"lictor/catalog"
+	"lictor/internal/test/kit/tier"
 )
 
 var seeds = flag.Uint64("seeds", 30, "how many seeds TestRandomChanges runs")
 
-// A randomRun changes the intentions and extensions of one sidecar, breaks its streams and lets it reject updates.
+// A randomRun changes the intentions, extensions and upstreams of one sidecar, breaks its streams and lets it reject updates.
 type randomRun struct {
 	*testAgent
 	envoy  *modelEnvoy
@@ -28,9 +29,13 @@ type randomRun struct {
 	access  map[string]string // by caller: allow, deny, or the path that it may request
 	invalid bool              // Envoy rejects one of the extensions
 	ports   map[string]int    // of the authorizers' instances
+
+	proxy     catalog.Proxy // with the extensions and their upstreams
+	upstreams []catalog.Upstream
 }
 
 func TestRandomChanges(t *testing.T) {
+	tier.Slow(t)
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -69,7 +74,8 @@ func oneOf[T any](r *randomRun, choices ...T) T { return choices[r.random.IntN(l
 
 func (r *randomRun) step() {
 	oneOf(r, r.changeAccess, r.changeAccess, r.changeAccess, r.changeExtensions, r.changeExtensions, r.changeResolver, r.breakStream,
-		r.breakStream, r.toggleRefusal, func() { r.moveInstance(oneOf(r, "authz", "policy"), oneOf(r, "v1", "v2")) })()
+		r.breakStream, r.toggleRefusal, r.changeUpstreams, r.denyDuringNewUpstreams,
+		func() { r.moveInstance(oneOf(r, "authz", "policy"), oneOf(r, "v1", "v2")) })()
 	if r.random.IntN(2) == 0 {
 		r.envoy.answer(r.random.IntN(4))
 		return
@@ -78,6 +84,7 @@ func (r *randomRun) step() {
 	r.t.Log("wait for", d)
 	r.envoy.run(d)
 	r.checkDenials()
+	r.checkUpstreamClusters()
 	r.eachAuthorizer(r.checkEndpoints)
 }
 
@@ -89,7 +96,11 @@ func (r *randomRun) changeAccess() {
 	if r.hasDiscoveredRules() { // a rejected inline rule blocks every later one, as the manual says
 		choices = append(choices, "/public", "/rejected")
 	}
-	r.access[oneOf(r, modelCallers...)] = oneOf(r, choices...)
+	r.setAccess(oneOf(r, modelCallers...), oneOf(r, choices...))
+}
+
+func (r *randomRun) setAccess(caller, access string) {
+	r.access[caller] = access
 	var sources []string
 	for _, caller := range modelCallers {
 		if access := r.access[caller]; strings.HasPrefix(access, "/") {
@@ -123,8 +134,68 @@ func (r *randomRun) changeExtensions() {
 		proxy.EnvoyExtensions = append(proxy.EnvoyExtensions, inboundScript(script))
 	}
 	r.t.Logf("authorizer %q, script %q", authorizer, script)
+	r.proxy = proxy
+	r.register()
+}
+
+func (r *randomRun) register() {
+	proxy := r.proxy
+	proxy.Upstreams = slices.Concat(proxy.Upstreams, r.upstreams)
 	r.setSidecar(webSidecar(proxy))
 	synctest.Wait()
+}
+
+func (r *randomRun) changeUpstreams() { r.setUpstreams(r.random.IntN(20), oneOf(r, 0, 1, 12, 30)) }
+
+// setUpstreams replaces the upstreams by a range of numbered services. Every fifth fails over, and every second is proxied as TCP.
+func (r *randomRun) setUpstreams(first, count int) {
+	r.t.Logf("%d upstreams from %d", count, first)
+	r.upstreams = nil
+	for i := first; i < first+count; i++ {
+		u := catalog.Upstream{DestinationName: fmt.Sprint("app", i), LocalBindPort: 10000 + i}
+		if i%5 == 0 {
+			r.put(fmt.Sprintf(`{"Kind": "service-resolver", "Name": %q, "Failover": {"*": {"Service": "spare"}}}`, u.DestinationName))
+		}
+		if i%2 == 0 {
+			u.Config = map[string]any{"protocol": "tcp"}
+		}
+		r.upstreams = append(r.upstreams, u)
+	}
+	r.register()
+}
+
+// denyDuringNewUpstreams requires that a deny waits for few new clusters, and that all of them arrive without time passing.
+func (r *randomRun) denyDuringNewUpstreams() {
+	e, caller := r.envoy, oneOf(r, modelCallers...)
+	r.endRejections()
+	r.setAccess(caller, "allow")
+	r.setUpstreams(0, 0)
+	e.run(3 * time.Minute)
+	e.withholdsACKs = r.random.IntN(2) == 0
+	count := oneOf(r, 25, 25, 25, 70)
+	r.setUpstreams(100, count)
+	e.answer(r.random.IntN(8))
+	before := e.created
+	r.setAccess(caller, "deny")
+	for c := e.active(); (e.admits(c, caller) || (c.callers[caller] && !r.hasDiscoveredRules())) && len(e.stream.responses) > 0; c = e.active() {
+		e.answer(1)
+	}
+	if waited := e.created - before; e.admits(e.active(), caller) || waited > 16 {
+		r.t.Fatalf("the deny of %s waited for %d new clusters", caller, waited)
+	}
+	e.answer(1000)
+	r.checkUpstreamClusters()
+	e.releaseACKs()
+	r.setUpstreams(100, 1) // for speed
+}
+
+func (r *randomRun) checkUpstreamClusters() {
+	names := strings.Join(slices.Collect(maps.Keys(r.envoy.clusters)), " ")
+	for _, u := range r.upstreams {
+		if !strings.Contains(names, u.DestinationName+".") {
+			r.t.Fatalf("the upstream %s has no cluster", u.DestinationName)
+		}
+	}
 }
 
 func (r *randomRun) changeResolver() {
@@ -176,7 +247,7 @@ func (r *randomRun) breakStream() {
 	if how == "outage" {
 		time.Sleep(time.Hour)
 	}
-	oneOf(r, r.changeAccess, r.changeExtensions, r.changeResolver, func() {})()
+	oneOf(r, r.changeAccess, r.changeExtensions, r.changeResolver, r.changeUpstreams, func() {})()
 	if how == "restart" {
 		r.restart()
 		for _, c := range e.chains {
@@ -243,6 +314,13 @@ func (r *randomRun) checkEnd() {
 	for name := range e.clusters {
 		if fresh.clusters[name] == nil {
 			r.t.Errorf("the cluster %s is never removed", name)
+		}
+	}
+	for _, typeURL := range []string{clusterType, listenerType, routeType} {
+		for name := range fresh.versions[typeURL] {
+			if e.versions[typeURL][name] == "" {
+				r.t.Errorf("%s never arrives", name)
+			}
 		}
 	}
 }

@@ -32,13 +32,14 @@ type subscription struct {
 
 	nonce    uint64 // of the last response
 	inFlight []*response
-	rejected map[string]bool // names in rejected responses that await a retry
-	retrying map[string]bool // names that are sent in responses of their own until the proxy accepts them
+	batches  map[*response]bool // those of inFlight that do not count towards maxInFlight
+	rejected map[string]bool    // names in rejected responses that await a retry
+	retrying map[string]bool    // names that are sent in responses of their own until the proxy accepts them
 }
 
 func newSubscription(typeURL string) *subscription {
 	return &subscription{typeURL: typeURL, names: map[string]bool{}, held: map[string]string{},
-		rejected: map[string]bool{}, retrying: map[string]bool{}}
+		batches: map[*response]bool{}, rejected: map[string]bool{}, retrying: map[string]bool{}}
 }
 
 func (s *subscription) subscribe(req *request) error {
@@ -108,6 +109,9 @@ func (s *subscription) acknowledge(req *request) (rejected bool) {
 			delete(s.retrying, name)
 		}
 	}
+	for _, r := range s.inFlight[:at+1] {
+		delete(s.batches, r)
+	}
 	s.inFlight = slices.Delete(s.inFlight, 0, at+1)
 	return rejected
 }
@@ -158,6 +162,9 @@ func (s *subscription) hasInFlight() bool  { return len(s.inFlight) > 0 }
 func (s *subscription) hasRejected() bool  { return len(s.rejected) > 0 }
 func (s *subscription) isRetrying() bool   { return len(s.retrying) > 0 }
 func (s *subscription) accepted() bool     { return !s.hasInFlight() && !s.hasRejected() }
+
+// lastAnswered returns the nonce of the last response that the proxy has accepted or rejected, or 0.
+func (s *subscription) lastAnswered() uint64 { return s.nonce - uint64(len(s.inFlight)) }
 
 // isSettled reports whether the proxy has accepted exactly the desired resources.
 func (s *subscription) isSettled() bool {
@@ -236,9 +243,29 @@ func (s *subscription) respond(removed []string, waits func(*discoveryv3.Resourc
 
 // appendResponse records a response as sent, unless too many are in flight.
 func (s *subscription) appendResponse(all []*response, resources []*discoveryv3.Resource, removed []string) []*response {
-	if len(s.inFlight) >= maxInFlight {
+	if len(s.inFlight)-len(s.batches) >= maxInFlight {
 		return all
 	}
+	return append(all, s.record(resources, removed))
+}
+
+// sendBatch returns a response with those of the named resources that are due, however many are in flight. The caller limits that.
+func (s *subscription) sendBatch(names []string) []*response {
+	var due []*discoveryv3.Resource
+	for _, name := range slices.Sorted(slices.Values(names)) {
+		if r := s.desired[name]; r != nil && s.isDue(r) {
+			due = append(due, r)
+		}
+	}
+	if len(due) == 0 {
+		return nil
+	}
+	r := s.record(due, nil)
+	s.batches[r] = true
+	return []*response{r}
+}
+
+func (s *subscription) record(resources []*discoveryv3.Resource, removed []string) *response {
 	for _, r := range resources {
 		s.held[r.Name] = r.Version
 	}
@@ -248,5 +275,5 @@ func (s *subscription) appendResponse(all []*response, resources []*discoveryv3.
 	s.nonce++
 	r := &response{TypeUrl: s.typeURL, Nonce: strconv.FormatUint(s.nonce, 10), Resources: resources, RemovedResources: removed}
 	s.inFlight = append(s.inFlight, r)
-	return append(all, r)
+	return r
 }

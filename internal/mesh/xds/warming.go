@@ -2,6 +2,8 @@ package xds
 
 import (
 	"bytes"
+	"slices"
+	"strings"
 	"time"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
@@ -11,7 +13,7 @@ import (
 )
 
 // A resource that names a new cluster waits until the proxy can use that cluster. The wait has a limit, because a cluster in an
-// unreachable datacenter gets no endpoints.
+// unreachable datacenter gets no endpoints. For a queued cluster, the limit starts with its batch.
 const (
 	// maxRouteWait applies to a route that replaces a working one. Requests would fail if it came too early.
 	maxRouteWait = 10 * time.Second
@@ -64,11 +66,10 @@ func (d *deltaState) isWarm(name string) bool {
 	return d.endpoints.has(name) && (!d.clusters.awaitsAck(name) || !d.endpoints.awaitsAck(name))
 }
 
-// awaitsCluster reports whether r names an awaited cluster that has been warming for less than limit. It searches the encoding, which also
-// covers nested and custom filters. An equal string with another meaning only causes a needless wait.
+// awaitsCluster reports whether r names an awaited cluster that has been warming for less than limit.
 func (d *deltaState) awaitsCluster(r *discoveryv3.Resource, now time.Time, limit time.Duration) bool {
 	for name, w := range d.warming {
-		if end := w.since.Add(limit); w.awaited && now.Before(end) && bytes.Contains(r.Resource.Value, protowire.AppendString(nil, name)) {
+		if end := w.since.Add(limit); w.awaited && now.Before(end) && mentions(r, name) {
 			d.wakeBy(end)
 			return true
 		}
@@ -76,12 +77,19 @@ func (d *deltaState) awaitsCluster(r *discoveryv3.Resource, now time.Time, limit
 	return false
 }
 
-// clusterResponses sends the changed clusters. One that becomes an aggregate for failover waits for its members.
+// mentions searches the encoding of r, which also covers nested and custom filters. An equal string with another meaning only changes
+// the order of the responses.
+func mentions(r *discoveryv3.Resource, name string) bool {
+	return bytes.Contains(r.Resource.Value, protowire.AppendString(nil, name))
+}
+
+// clusterResponses sends the changed clusters, and the next batch of new ones. A cluster that becomes an aggregate for failover waits for its members.
 func (d *deltaState) clusterResponses(now time.Time) []*response {
 	all := d.clusters.respond(nil, func(r *discoveryv3.Resource) bool {
 		w := d.warming[r.Name]
-		return (w == nil || !w.awaited) && d.awaitsCluster(r, now, maxWait)
+		return d.queue.holds(r.Name) || ((w == nil || !w.awaited) && d.awaitsCluster(r, now, maxWait))
 	})
+	all = append(all, d.nextBatch(now)...)
 	for _, r := range all {
 		for _, c := range r.Resources {
 			d.endpoints.resend(c.Name) // a changed cluster keeps warming until its endpoints are sent again
@@ -94,22 +102,29 @@ func (d *deltaState) clusterResponses(now time.Time) []*response {
 }
 
 // listenerResponses sends the changed listeners. While one waits, so do all additions and removals: a renamed listener needs the
-// address of the old one.
+// address of the old one. Batches can take minutes, so meanwhile the public listener waits only for its own clusters.
 func (d *deltaState) listenerResponses(now time.Time) []*response {
-	waits := func(r *discoveryv3.Resource) bool { return d.awaitsCluster(r, now, maxWait) }
-	for _, r := range d.listeners.desired {
-		if d.listeners.isDue(r) && waits(r) {
-			return d.listeners.respond(nil, func(r *discoveryv3.Resource) bool { return !d.listeners.has(r.Name) || waits(r) })
+	waits := func(r *discoveryv3.Resource) bool { return d.awaitsBatch(r) || d.awaitsCluster(r, now, maxWait) }
+	anyWaits, publicGoes := false, len(d.queue.remaining()) > 0
+	for name, r := range d.listeners.desired {
+		if (!anyWaits || isPublicListener(name)) && d.listeners.isDue(r) && waits(r) {
+			anyWaits, publicGoes = true, publicGoes && !isPublicListener(name)
 		}
 	}
-	return d.listeners.respond(d.listeners.obsolete(), nil)
+	isHeldBack := func(name string) bool { return anyWaits && (!publicGoes || !isPublicListener(name)) }
+	return d.listeners.respond(slices.DeleteFunc(d.listeners.obsolete(), isHeldBack), func(r *discoveryv3.Resource) bool {
+		return isHeldBack(r.Name) && (!d.listeners.has(r.Name) || waits(r))
+	})
 }
+
+func isPublicListener(name string) bool { return strings.HasPrefix(name, "public_listener:") }
 
 func (d *deltaState) routeResponses(now time.Time) []*response {
 	return d.routes.respond(nil, func(r *discoveryv3.Resource) bool {
+		limit := maxWait
 		if d.routes.has(r.Name) {
-			return d.awaitsCluster(r, now, maxRouteWait)
+			limit = maxRouteWait
 		}
-		return d.awaitsCluster(r, now, maxWait)
+		return d.awaitsBatch(r) || d.awaitsCluster(r, now, limit)
 	})
 }
