@@ -10,6 +10,14 @@ func notesOf0100() []area {
 			{"closed-output", before, nil,
 				"If a script ends the agent by closing its output, as `lictor agent -dev | grep -m1 running` does, stop the agent with a signal instead."},
 		}},
+		{"Service mesh", []note{
+			{"authorizer-cluster-names", before, nil,
+				"If a proxy has several ext-authz authorizers with a `URI`, update the dashboards that name their clusters, " +
+					"which are now [named after their addresses](docs/mesh/extensions.md). After a rollback, restart those Envoys."},
+			{"routed-names", before, nil,
+				"If you export `*` to a peering with mesh traffic, delete the resolvers, routers and splitters of names that the peer should not see. " +
+					"Such a name is now exported without instances too, and counts toward the peer's limit of 10,000 names."},
+		}},
 		{"Kubernetes", []note{
 			// An agent shows neither the chart's values, nor whether peering.enabled and peering.mesh_by_default were set.
 			{"consul-k8s-peer-mesh", before, nil,
