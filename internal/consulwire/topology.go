@@ -67,7 +67,8 @@ func topologyGatewayIntentions(ctx context.Context, a *Adapter, args *intentionQ
 
 func topologyUpstreams(destinations bool) Method {
 	return readMethod(func(ctx context.Context, a *Adapter, args *topologyRequest) (CatalogServicesReply[[]CatalogServiceName], error) {
-		names, meta, err := query(ctx, a, &args.QueryRequest, topology.UpstreamsQuery, topology.UpstreamsRequest{Service: args.ServiceName, Destinations: destinations})
+		req := topology.UpstreamsRequest{Service: args.ServiceName, Destinations: destinations, Routed: !destinations}
+		names, meta, err := query(ctx, a, &args.QueryRequest, topology.UpstreamsQuery, req)
 		services := make([]CatalogServiceName, len(names.Rows))
 		for i, name := range names.Rows {
 			services[i].Name = name

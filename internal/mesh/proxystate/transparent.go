@@ -14,8 +14,8 @@ import (
 )
 
 // allowedUpstreams lists the services, or the external destinations, that intentions allow the sidecar's service to dial.
-func (b *builder) allowedUpstreams(destinations bool) []string {
-	req := topology.UpstreamsRequest{Service: b.Service.Proxy.DestinationServiceName, Destinations: destinations}
+func (b *builder) allowedUpstreams(req topology.UpstreamsRequest) []string {
+	req.Service = b.Service.Proxy.DestinationServiceName
 	return keepUnreadable(query(b, topology.UpstreamsQuery, req, rows), b.canReadService, cmp.Compare).optional()
 }
 
@@ -27,7 +27,7 @@ func (b *builder) implicitUpstreams() {
 			configured[u.DestinationName] = u
 		}
 	}
-	allowed := b.withoutUnregisteredAuthorizers(b.allowedUpstreams(false))
+	allowed := b.withoutUnregisteredAuthorizers(b.allowedUpstreams(topology.UpstreamsRequest{Routed: true}))
 	unregistered := b.unregisteredAuthorizers(allowed)
 	for _, name := range slices.Concat(allowed, unregistered) {
 		u, named := configured[name]
@@ -137,7 +137,7 @@ func (b *builder) dialedDirectly(u *Upstream, targetID string, i *catalog.Instan
 }
 
 func (b *builder) destinations() {
-	for _, name := range b.allowedUpstreams(true) {
+	for _, name := range b.allowedUpstreams(topology.UpstreamsRequest{Destinations: true}) {
 		defaults := entry[configentry.ServiceSettings](b, configentry.ServiceDefaults, name).optional()
 		if defaults != nil && defaults.Destination != nil {
 			key := EndpointKey{Datacenter: b.Datacenter, Service: name, Connect: true}

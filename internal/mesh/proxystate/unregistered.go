@@ -6,6 +6,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/mesh/topology"
 	"lictor/internal/mesh/xds/extension"
 )
 
@@ -17,7 +18,8 @@ func (b *builder) unregisteredAuthorizers(allowed []string) (names []string) {
 		if name == "" || name == "*" || b.listsUpstream(name) {
 			continue
 		}
-		known := slices.Concat(allowed, b.allowedUpstreams(true), names, []string{b.Service.Proxy.DestinationServiceName})
+		destinations := b.allowedUpstreams(topology.UpstreamsRequest{Destinations: true})
+		known := slices.Concat(allowed, destinations, names, []string{b.Service.Proxy.DestinationServiceName})
 		isKnown := slices.ContainsFunc(known, func(other string) bool { return strings.EqualFold(other, name) })
 		if !isKnown && b.allowedByName(name) && b.readsAllInstances(name) {
 			names = append(names, name)

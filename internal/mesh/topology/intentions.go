@@ -38,8 +38,10 @@ func (s Service) Upstreams(tx *state.Tx, az acl.Authorizer, q *UpstreamsRequest)
 	if q.Destinations {
 		names, index = allowedDestinations(tx, reach), configentry.KindsIndex(tx, configentry.ServiceDefaults)
 	} else {
-		names = appendRouted(tx, allowedServices(tx, reach), reach)
-		index = max(catalog.InstancesIndex(tx), configentry.RoutedIndex(tx))
+		names, index = allowedServices(tx, reach), catalog.InstancesIndex(tx)
+		if q.Routed {
+			names, index = appendRouted(tx, names, reach), max(index, configentry.RoutedIndex(tx))
+		}
 		tx = catalog.NarrowVisibility(tx, az, len(names))
 	}
 	for _, name := range names {

@@ -48,6 +48,9 @@ func (r *Request) Validate() error {
 type UpstreamsRequest struct {
 	Service      string
 	Destinations bool // list the external destinations of service-defaults entries instead of catalog services
+	// Routed adds the names that have only a resolver, router or splitter. Agents up to 0.9.0 must not get them: an optional
+	// authorizer with such a name would count as down, which admits traffic.
+	Routed bool
 }
 
 // Sources of an edge. The values are part of the HTTP API.

@@ -776,13 +776,16 @@ func (z *Summary) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z UpstreamsRequest) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 2
+	// map header, size 3
 	// string "Service"
-	o = append(o, 0x82, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
+	o = append(o, 0x83, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x69, 0x63, 0x65)
 	o = msgp.AppendString(o, z.Service)
 	// string "Destinations"
 	o = append(o, 0xac, 0x44, 0x65, 0x73, 0x74, 0x69, 0x6e, 0x61, 0x74, 0x69, 0x6f, 0x6e, 0x73)
 	o = msgp.AppendBool(o, z.Destinations)
+	// string "Routed"
+	o = append(o, 0xa6, 0x52, 0x6f, 0x75, 0x74, 0x65, 0x64)
+	o = msgp.AppendBool(o, z.Routed)
 	return
 }
 
@@ -816,6 +819,12 @@ func (z *UpstreamsRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Destinations")
 				return
 			}
+		case "Routed":
+			z.Routed, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Routed")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -830,6 +839,6 @@ func (z *UpstreamsRequest) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z UpstreamsRequest) Msgsize() (s int) {
-	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 13 + msgp.BoolSize
+	s = 1 + 8 + msgp.StringPrefixSize + len(z.Service) + 13 + msgp.BoolSize + 7 + msgp.BoolSize
 	return
 }

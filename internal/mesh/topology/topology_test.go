@@ -135,10 +135,14 @@ func TestUpstreamsIncludeNamesThatOnlyHaveRoutingEntries(t *testing.T) {
 		"by name":      {intentions("allow", "api", "canary", "front", "saas", "settings", "consul"), acl.AllowAll(), "[api canary Front] false"},
 		"unreadable":   {intentions("allow", "alias", "canary"), hideAlias{}, "[canary] true"},
 	} {
-		list, _, err := Service{}.Upstreams(newMesh(t, append(tt.intentions, routing...)...), tt.az, &UpstreamsRequest{Service: "web"})
+		list, _, err := Service{}.Upstreams(newMesh(t, append(tt.intentions, routing...)...), tt.az, &UpstreamsRequest{Service: "web", Routed: true})
 		if got := fmt.Sprint(list.Rows, list.Filtered); err != nil || got != tt.want {
 			t.Errorf("%s: got %s, %v, want %s", name, got, err, tt.want)
 		}
+	}
+	list, _, err := Service{}.Upstreams(newMesh(t, append(routing, webToAll)...), acl.AllowAll(), &UpstreamsRequest{Service: "web"})
+	if got := fmt.Sprint(list.Rows); err != nil || got != "[api db]" {
+		t.Errorf("an agent of 0.9.0 got %s, %v, want only the registered services", got, err)
 	}
 }
 

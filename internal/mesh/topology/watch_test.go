@@ -114,6 +114,7 @@ func (w *world) queriesOf(service string, az acl.Authorizer, defaultAllow bool) 
 	ui := summary.Service{Gateways: configentry.Gateways{}}
 	return []*watcher{
 		watch("upstreams", topology.Upstreams, az, UpstreamsRequest{Service: service}),
+		watch("upstreams", topology.Upstreams, az, UpstreamsRequest{Service: service, Routed: true}),
 		watch("upstreams", topology.Upstreams, az, UpstreamsRequest{Service: service, Destinations: true}),
 		watch("topology", topology.Dump, az, Request{Service: service}),
 		watch("topology", topology.Dump, az, Request{Service: "gw", Kind: catalog.IngressGateway}),
@@ -220,8 +221,8 @@ func TestUpstreamsFollowRoutingEntries(t *testing.T) {
 		must(t, w.put(configentry.ProxyDefaults, "global", `"Config": {"protocol": "http"}`))
 		must(t, w.put(configentry.ServiceIntentions, "api", `"Sources": [{"Name": "web", "Action": "allow"}]`))
 		watchers := []*watcher{
-			watch("upstreams by name", Service{}.Upstreams, acl.AllowAll(), UpstreamsRequest{Service: "web"}),
-			watch("all upstreams", Service{DefaultAllow: true}.Upstreams, acl.AllowAll(), UpstreamsRequest{Service: "web"}),
+			watch("upstreams by name", Service{}.Upstreams, acl.AllowAll(), UpstreamsRequest{Service: "web", Routed: true}),
+			watch("all upstreams", Service{DefaultAllow: true}.Upstreams, acl.AllowAll(), UpstreamsRequest{Service: "web", Routed: true}),
 		}
 		expect := func(step string, listed bool, err error) {
 			t.Helper()
