@@ -33,21 +33,11 @@ func (b *builder) unregisteredAuthorizers(allowed []string) (names []string) {
 func (b *builder) withoutUnregisteredAuthorizers(allowed []string) []string {
 	for _, x := range b.Service.Proxy.EnvoyExtensions {
 		name := extension.OptionalAuthorizer(x)
-		if i := slices.Index(allowed, name); i >= 0 && b.lacksInstances(name, true) && b.lacksInstances(name, false) {
+		if i := slices.Index(allowed, name); i >= 0 && !slices.Contains(b.allowedUpstreams(topology.UpstreamsRequest{}), name) {
 			allowed = slices.Concat(allowed[:i], allowed[i+1:])
 		}
 	}
 	return allowed
-}
-
-// lacksInstances reports whether a service is known to have no mesh instances, or with connect unset, no instances of its own.
-func (b *builder) lacksInstances(service string, connect bool) bool {
-	type empty bool // readsAllInstances decodes the same query to a bool
-	isEmpty := func(l catalog.Listing[*catalog.Entry]) (empty, error) {
-		entries, err := rows(l)
-		return empty(len(entries) == 0 && !l.Filtered), err
-	}
-	return bool(query(b, catalog.ServiceHealthQuery, catalog.ServiceHealth{Service: service, Connect: connect}, isEmpty).optional())
 }
 
 // listsUpstream reports whether the registration has an upstream with a name. That may be in a peer or another datacenter, so the lack of

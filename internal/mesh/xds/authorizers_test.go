@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/acl"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -84,6 +85,14 @@ func TestResolverDoesNotMakeAnUnregisteredAuthorizerCountAsDown(t *testing.T) {
 		}
 		if u := authorizer(); u != nil {
 			t.Errorf("without an intention that names it, the authorizer is the upstream %+v", u)
+		}
+		a.put(`{"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "authz"}]}`)
+		_, err := a.catalog.Register(t.Context(), acl.AllowAll(), &catalog.Register{Node: "n", Address: "192.0.2.1",
+			Service: &catalog.Instance{Kind: catalog.TerminatingGateway, ID: "out", Service: "out", Port: 8443}})
+		a.check(err)
+		synctest.Wait()
+		if u := authorizer(); u != nil {
+			t.Errorf("behind a terminating gateway, the authorizer is the upstream %+v", u)
 		}
 		a.put(`{"Kind": "service-intentions", "Name": "authz", "Sources": [{"Name": "web", "Action": "allow"}]}`)
 		if u := authorizer(); u == nil || !u.UnregisteredAuthorizer {
