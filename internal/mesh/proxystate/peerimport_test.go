@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/mesh/topology"
 	"lictor/internal/peering"
 	"lictor/internal/peering/peermesh"
 	"lictor/internal/state"
@@ -82,5 +83,27 @@ func TestPeerGatewaysFollowProxysOwnToken(t *testing.T) {
 		c.apply(importFromWest{gatewayPorts: []int{3, 4}})
 		snap := p.settledSnapshot("with other gateways")
 		p.expectPassingPorts(snap, snap.Upstreams[0].Targets["peer"].PeerGateways, 3, 4)
+	})
+}
+
+// The first upstream that leads to a cluster defines its limits.
+func TestImportPrecedesAliasWithoutInstances(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.update(func() { c.tokens["old"] = writeWeb + readServices })
+		c.callWest()
+		view.Handle(c.manager.Views, peermesh.ImportsQuery, peermesh.Imports)
+		view.Handle(c.manager.Views, topology.UpstreamsQuery, topology.Service{Datacenter: "dc1"}.Upstreams)
+		c.put(`{"Kind": "service-intentions", "Name": "alias", "Sources": [{"Name": "web", "Action": "allow"}]}`)
+		c.put(`{"Kind": "service-resolver", "Name": "alias", "Redirect": {"Service": "db", "Peer": "west"}}`)
+		web := sidecarOf("web")
+		web.Proxy.Mode, web.Proxy.Upstreams = "transparent", nil
+		c.register(web, "old")
+		var names []string
+		for _, u := range c.connect(Identity{Token: "old"}).settledSnapshot("at first").Upstreams {
+			names = append(names, u.DestinationName)
+		}
+		if want := []string{"db", "front", "alias"}; !slices.Equal(names, want) {
+			t.Errorf("the upstreams are %v, want %v", names, want)
+		}
 	})
 }

@@ -17,6 +17,7 @@ func buildSidecar(b *builder) {
 	if proxy.Mode == "transparent" {
 		b.implicitUpstreams()
 		b.importedUpstreams()
+		b.putAliasesLast()
 		b.virtualIPs()
 		b.passthroughAddresses()
 		b.destinations()

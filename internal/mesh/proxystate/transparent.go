@@ -67,6 +67,29 @@ func (b *builder) importedUpstreams() {
 	}
 }
 
+// putAliasesLast moves the unregistered names that lead to a peer behind the imports. The first upstream that leads to a cluster
+// defines its limits, and those of the imported service must win.
+func (b *builder) putAliasesLast() {
+	var others, aliases []*Upstream
+	for _, u := range b.Upstreams {
+		if u.Implicit && u.DestinationPeer == "" && u.leadsToPeer() && !slices.Contains(b.allowedUpstreams(topology.UpstreamsRequest{}), u.DestinationName) {
+			aliases = append(aliases, u)
+		} else {
+			others = append(others, u)
+		}
+	}
+	b.Upstreams = append(others, aliases...)
+}
+
+func (u *Upstream) leadsToPeer() bool {
+	for _, t := range u.Targets {
+		if t.Peer != nil {
+			return true
+		}
+	}
+	return false
+}
+
 // virtualIPs sets Upstream.VirtualIPs. Envoy rejects a listener that matches an address twice, so the first claim wins. The
 // addresses that the servers assigned come before those that instances declare.
 func (b *builder) virtualIPs() {
