@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	aggregatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/aggregate/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -56,6 +57,11 @@ func (d *deltaState) queueNewClusters(set resources.Set) {
 	}
 	members := aggregateMembers(set)
 	urgent := d.urgentClusters(set.Authorizers, members)
+	for _, c := range set.Clusters {
+		if t := c.GetType(); !d.endpoints.started && (t == clusterv3.Cluster_STRICT_DNS || t == clusterv3.Cluster_LOGICAL_DNS) {
+			urgent[c.Name] = true // Envoy withholds cluster ACKs while it resolves a hostname, and probe needs a subscription to endpoints
+		}
+	}
 	q := clusterQueue{position: map[string]int{}, needs: map[*discoveryv3.Resource]int{}}
 	add := func(name string) {
 		if d.clusters.desired[name] != nil && !d.clusters.has(name) && !urgent[name] && !q.holds(name) {

@@ -149,3 +149,23 @@ func TestFirstClusterResponseIsWhole(t *testing.T) {
 		x.expect(x.send(&request{TypeUrl: clusterType, InitialResourceVersions: resumed}), all)
 	}
 }
+
+// Envoy acknowledges no cluster while it resolves a hostname, and a terminating gateway may have no endpoints to acknowledge instead.
+func TestSlowDNSDelaysNoListener(t *testing.T) {
+	for _, discovery := range []clusterv3.Cluster_DiscoveryType{clusterv3.Cluster_STRICT_DNS, clusterv3.Cluster_LOGICAL_DNS} {
+		x := &exchange{newDeltaState(), t, time.Unix(1, 0)}
+		set := resources.Set{Listeners: []*listenerv3.Listener{{Name: "l"}}}
+		x.expect(x.setAll(set), "")
+		x.expect(x.subscribe(clusterType), "Cluster")
+		x.expect(x.subscribe(listenerType), "Listener +l")
+		x.expect(errors.Join(x.ack(x.clusters), x.ack(x.listeners)), "")
+
+		for i := range 2 * batchSize {
+			set.Clusters = append(set.Clusters, &clusterv3.Cluster{Name: numbered(i), ClusterDiscoveryType: &clusterv3.Cluster_Type{Type: discovery}})
+		}
+		set.Listeners[0].StatPrefix = numbered(2*batchSize - 1)
+		x.expect(x.setAll(set), batchFrom(0)+strings.TrimPrefix(batchFrom(batchSize), "Cluster"))
+		x.now = x.now.Add(maxWait)
+		x.expect(nil, "Listener +l")
+	}
+}
