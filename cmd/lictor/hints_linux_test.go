@@ -120,6 +120,28 @@ func (a *realAgent) putJSON(token, path, body string) {
 	}
 }
 
+func TestHintNamesThePeerOfAnIntentionSource(t *testing.T) {
+	a := newRealAgent(t, oneServer).waitForLeader()
+	a.putJSON("", "/v1/config", `{"Kind":"service-intentions","Name":"db","Sources":[{"Name":"api","Action":"allow"}]}`)
+	if got := a.hints("intention list"); got != "" {
+		t.Errorf("without a peer: %q", got)
+	}
+	a.putJSON("", "/v1/config", `{"Kind":"service-intentions","Name":"api","Sources":[{"Name":"web","Action":"deny"},
+		{"Name":"web","Peer":"west","Action":"allow"},{"Name":"*","Peer":"north","Action":"deny"}]}`)
+	const hint = "The sources of these intentions are in a cluster peer, not in this cluster:\n" +
+		"  peer west: web => api (allow)\n  peer north: * => api (deny)"
+	for line, want := range map[string]string{
+		"intention list": hint, "intention match api": hint, "intention match db": "", "intention match -source web": "",
+	} {
+		if got := a.hints(line); got != want {
+			t.Errorf("%s on a terminal: got %q, want %q", line, got, want)
+		}
+		if code, out, stderr := a.lictor(strings.Fields(line)...); code != 0 || stderr != "" || strings.Contains(out, "west") {
+			t.Errorf("%s in a script: exit code %d, output %q, standard error %q", line, code, out, stderr)
+		}
+	}
+}
+
 func TestHintForLoopbackInstances(t *testing.T) {
 	a := newRealAgent(t, oneServer).waitForLeader()
 	register := func(node, service string) {

@@ -40,6 +40,19 @@ func intentionSummary(i *configentry.Intention) string {
 	return fmt.Sprintf("%s => %s (%s)", i.SourceName, i.DestinationName, action)
 }
 
+// explainPeerSources tells a user at a terminal which intentions have their source in a peer. Standard output omits the peer, as Consul's does.
+func explainPeerSources(c *cli.Console, all []*configentry.Intention) {
+	var lines strings.Builder
+	for _, i := range all {
+		if i.SourcePeer != "" {
+			fmt.Fprintf(&lines, "\n  peer %s: %s", i.SourcePeer, intentionSummary(i))
+		}
+	}
+	if lines.Len() > 0 {
+		c.Hint("The sources of these intentions are in a cluster peer, not in this cluster:" + lines.String())
+	}
+}
+
 // exactIntention reads the intention between two services; nil if there is none.
 func exactIntention(ctx context.Context, cl *apiclient.Client, source, destination string) (*configentry.Intention, error) {
 	var i configentry.Intention
@@ -250,6 +263,7 @@ func NewIntentionList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			rows = append(rows, []string{i.ID, i.SourceName, i.Action, i.DestinationName, fmt.Sprint(i.Precedence)})
 		}
 		c.Columns(rows)
+		explainPeerSources(c, all)
 		return nil
 	}
 }
@@ -281,6 +295,7 @@ func NewIntentionMatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		for _, i := range all {
 			c.Printf("%s\n", intentionSummary(i))
 		}
+		explainPeerSources(c, all)
 		return nil
 	}
 }
