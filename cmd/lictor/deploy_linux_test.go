@@ -84,9 +84,9 @@ func monitoredMetrics(t *testing.T) map[string]bool {
 	}
 	delete(names, "up")                                  // Prometheus generates it.
 	delete(names, "consul_xds_server_proxyDisconnected") // It needs an Envoy that has gone away; the tests of package xds cover it.
-	// These come from other programs.
-	delete(names, "consul_mesh_proxy_outdated")
-	maps.DeleteFunc(names, func(name string, _ bool) bool { return strings.HasPrefix(name, "lictor_k8s_sync_") })
+	delete(names, "consul_peering_healthy")              // It needs an established peering.
+	otherPrograms := regexp.MustCompile(`^(consul_mesh_proxy|envoy|lictor_k8s_sync)_`)
+	maps.DeleteFunc(names, func(name string, _ bool) bool { return otherPrograms.MatchString(name) })
 	return names
 }
 

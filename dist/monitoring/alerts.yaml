@@ -351,3 +351,35 @@ groups:
         annotations:
           summary: "{{ or $labels.proxy \"An Envoy\" }} is disconnected from {{ $labels.instance }} and gets no new intentions or instances"
           description: Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.
+      # The agent resends a rejected update at least once a minute, so the counter rises while the fault lasts.
+      - alert: LictorEnvoyRejectingUpdates
+        expr: increase(consul_xds_server_nacks{job="lictor"}[3m]) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "An Envoy keeps rejecting updates from {{ $labels.instance }}, and may enforce outdated intentions"
+          description: Search the agent's log for "NACK", which gives the proxy and Envoy's reason.
+      # The counter rises only once for an error that lasts. The second clause covers an error before the first scrape.
+      - alert: LictorEnvoyConfigInvalid
+        expr: >-
+          increase(consul_xds_server_generationErrors{job="lictor"}[1h]) > 0
+          or (consul_xds_server_generationErrors{job="lictor"} > 0 unless last_over_time(consul_xds_server_generationErrors{job="lictor"}[1d] offset 1h))
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} left out a part of an Envoy's configuration in the last hour"
+          description: Search the agent's log for "failed to generate", which gives the proxy and the cause.
+      - alert: LictorEnvoyWaitingForConfig
+        expr: consul_xds_server_streamsWaiting{job="lictor"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "An Envoy is connected to {{ $labels.instance }}, but gets no configuration"
+          description: Check that its proxy ID is registered and that the cluster has a leader, and read the agent's log.
+      # Only the leader reports the gauge. The range keeps the alert going through a change of leader.
+      - alert: LictorPeeringUnhealthy
+        expr: max by (dc, peer_name) (max_over_time(consul_peering_healthy{job="lictor"}[2m])) == 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "The peering of {{ $labels.dc }} with {{ $labels.peer_name }} is failing, so the health of imported services may be stale"
+          description: Run lictor peering read -name {{ $labels.peer_name }}, and read the leader's log.

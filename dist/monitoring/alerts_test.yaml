@@ -714,3 +714,79 @@ tests:
             exp_annotations:
               summary: An Envoy is disconnected from rotated and gets no new intentions or instances
               description: Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.
+  - name: EnvoyRejectingUpdates
+    interval: 1m
+    input_series:
+      - {series: 'consul_xds_server_nacks{job="lictor", instance="rejecting"}', values: 0+1x10 10x10}
+      - {series: 'consul_xds_server_nacks{job="lictor", instance="once"}', values: 0x4 3x15}
+      - {series: 'consul_xds_server_nacks{job="lictor", instance="restarted"}', values: 9x3 stale 0x15}
+    alert_rule_test:
+      - {alertname: LictorEnvoyRejectingUpdates, eval_time: 5m}
+      - alertname: LictorEnvoyRejectingUpdates
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lictor, instance: rejecting}
+            exp_annotations:
+              summary: An Envoy keeps rejecting updates from rejecting, and may enforce outdated intentions
+              description: Search the agent's log for "NACK", which gives the proxy and Envoy's reason.
+      - {alertname: LictorEnvoyRejectingUpdates, eval_time: 14m}
+  - name: EnvoyConfigInvalid
+    interval: 1m
+    input_series:
+      - {series: 'consul_xds_server_generationErrors{job="lictor", instance="once"}', values: 0x99 1x100}
+      - {series: 'consul_xds_server_generationErrors{job="lictor", instance="before-first-scrape"}', values: _x100 1x100}
+      - {series: 'consul_xds_server_generationErrors{job="lictor", instance="healthy"}', values: 0x200}
+      - {series: 'consul_xds_server_generationErrors{job="lictor", instance="new"}', values: _x100 0x100}
+      - {series: 'consul_xds_server_generationErrors{job="lictor", instance="restarted"}', values: 3x99 stale _x2 0x97}
+      - {series: 'consul_xds_server_generationErrors{job="lictor", instance="old-count-after-outage"}', values: 3x20 stale _x78 3x100}
+    alert_rule_test:
+      - {alertname: LictorEnvoyConfigInvalid, eval_time: 99m}
+      - alertname: LictorEnvoyConfigInvalid
+        eval_time: 110m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lictor, instance: once}
+            exp_annotations:
+              summary: once left out a part of an Envoy's configuration in the last hour
+              description: Search the agent's log for "failed to generate", which gives the proxy and the cause.
+          - exp_labels: {severity: warning, job: lictor, instance: before-first-scrape}
+            exp_annotations:
+              summary: before-first-scrape left out a part of an Envoy's configuration in the last hour
+              description: Search the agent's log for "failed to generate", which gives the proxy and the cause.
+      - {alertname: LictorEnvoyConfigInvalid, eval_time: 170m}
+  - name: EnvoyWaitingForConfig
+    interval: 1m
+    input_series:
+      - {series: 'consul_xds_server_streamsWaiting{job="lictor", instance="stuck"}', values: 1x10}
+      - {series: 'consul_xds_server_streamsWaiting{job="lictor", instance="rollout"}', values: 1 0 2 1 0 3 1 0 1 1 1}
+      - {series: 'consul_xds_server_streamsWaiting{job="lictor", instance="restarted"}', values: 0x5 stale _ 40 9 2}
+    alert_rule_test:
+      - {alertname: LictorEnvoyWaitingForConfig, eval_time: 4m}
+      - alertname: LictorEnvoyWaitingForConfig
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lictor, instance: stuck}
+            exp_annotations:
+              summary: An Envoy is connected to stuck, but gets no configuration
+              description: Check that its proxy ID is registered and that the cluster has a leader, and read the agent's log.
+  # The leader changes from a to b after 6 minutes. A pending peering has no series until it is established.
+  - name: PeeringUnhealthy
+    interval: 1m
+    input_series:
+      - {series: 'consul_peering_healthy{job="lictor", dc="dc1", instance="a", peer_name="down"}', values: 0x6 stale}
+      - {series: 'consul_peering_healthy{job="lictor", dc="dc1", instance="b", peer_name="down"}', values: _x8 0x10}
+      - {series: 'consul_peering_healthy{job="lictor", dc="dc1", instance="a", peer_name="reconnected"}', values: 1x6 stale}
+      - {series: 'consul_peering_healthy{job="lictor", dc="dc1", instance="b", peer_name="reconnected"}', values: _x8 0 0 1x8}
+      - {series: 'consul_peering_healthy{job="lictor", dc="dc1", instance="b", peer_name="pending"}', values: _x15 1x3}
+      - {series: 'consul_peering_healthy{job="lictor", dc="dc1", instance="a", peer_name="deleted"}', values: 1 1 0 0 stale}
+    alert_rule_test:
+      - {alertname: LictorPeeringUnhealthy, eval_time: 2m}
+      - alertname: LictorPeeringUnhealthy
+        eval_time: 7m
+        exp_alerts: &peeringDown
+          - exp_labels: {severity: warning, dc: dc1, peer_name: down}
+            exp_annotations:
+              summary: The peering of dc1 with down is failing, so the health of imported services may be stale
+              description: Run lictor peering read -name down, and read the leader's log.
+      - {alertname: LictorPeeringUnhealthy, eval_time: 9m, exp_alerts: *peeringDown}
+      - {alertname: LictorPeeringUnhealthy, eval_time: 11m, exp_alerts: *peeringDown}
+      - {alertname: LictorPeeringUnhealthy, eval_time: 18m, exp_alerts: *peeringDown}

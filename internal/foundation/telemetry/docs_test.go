@@ -71,14 +71,18 @@ func TestAlertsAndDashboardUseDeclaredMetrics(t *testing.T) {
 		if d.Type == "timer" || d.Type == "sample" {
 			exported[name+"_sum"], exported[name+"_count"] = true, true
 		}
+		if d.Type == "histogram" {
+			exported[name+"_bucket"] = true
+		}
 	}
+	envoyLabels := map[string]bool{"consul_source_service": true, "consul_source_datacenter": true, "consul_upstream_service": true}
 	for _, file := range []string{"alerts.yaml", "alerts_test.yaml", "dashboard.json"} {
 		names := regexp.MustCompile(`\bconsul_\w+`).FindAllString(readRepoFile(t, "dist/monitoring/"+file), -1)
 		if len(names) == 0 {
 			t.Errorf("found no metric in %s", file)
 		}
 		for _, name := range names {
-			if !exported[name] {
+			if !exported[name] && !envoyLabels[name] {
 				t.Errorf("%s uses %s, which metrics.tsv does not declare", file, name)
 			}
 		}
