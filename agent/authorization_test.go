@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"regexp"
 	"slices"
@@ -81,10 +82,13 @@ func (p *fakeResolver) next() *denyAll {
 // startWithSecrets starts an agent whose data all contains "secret". It also returns the token resolver and a session ID.
 func startWithSecrets(t *testing.T) (*testAgent, *fakeResolver, string) {
 	t.Helper()
+	prometheus := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(prometheus.Close)
 	p := &fakeResolver{authorizers: map[string]*denyAll{}}
 	s, err := newTestAgent(t, serverHCL(t, t.TempDir()), `acl { enabled = true default_policy = "deny" tokens { initial_management = "00000000-aaaa-4aaa-8aaa-000000000001" } }
 		enable_debug = true node_name = "secret-node" node_meta { m = "secret" }
-		consul { coordinate { update_period = "10ms" } }`)
+		consul { coordinate { update_period = "10ms" } }`,
+		`ui_config { service_metrics = true metrics_proxy { base_url = "`+prometheus.URL+`" } }`)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -194,5 +194,6 @@ func (a *Agent) httpConfig() httpapi.Config {
 	c.ScratchDir = a.Cfg.DataDir()
 	c.ACLDefaults = a.Cfg.ACLDefaults()
 	c.UI, c.UIPath = uiHandler(a.Cfg, a.Log)
+	c.ServiceMetrics = a.newServiceMetrics()
 	return c
 }

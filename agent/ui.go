@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"lictor/agent/config"
+	"lictor/httpapi/servicemetrics"
 	"lictor/httpapi/ui"
 )
 
@@ -24,7 +25,23 @@ func uiHandler(cfg *config.Config, log *slog.Logger) (http.Handler, string) {
 		ACLs:                  cfg.ACL.Enabled,
 		BackupService:         cfg.Backup.Snapshot.Service,
 		DashboardURLTemplates: cfg.UI.DashboardURLs,
+		ServiceMetrics:        cfg.UI.ServiceMetrics,
 	}}), base
+}
+
+// newServiceMetrics returns the source of the topology's traffic, or nil without ui_config.service_metrics.
+func (a *Agent) newServiceMetrics() *servicemetrics.Reader {
+	c := &a.Cfg.UI
+	if !c.ServiceMetrics {
+		return nil
+	}
+	header := http.Header{}
+	for _, h := range c.Proxy.Headers {
+		header.Add(h.Name, h.Value)
+	}
+	return servicemetrics.New(a.ctx, servicemetrics.Config{
+		BaseURL: c.Proxy.BaseURL, Header: header, Datacenter: a.Cfg.Node.Datacenter, Log: a.Log.With("module", "agent.http"),
+	})
 }
 
 // uiPath returns the web UI's path, or "" if the UI is disabled.

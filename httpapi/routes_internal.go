@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"lictor/catalog/summary"
+	"lictor/httpapi/servicemetrics"
 	"lictor/httpapi/spec"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/topology"
@@ -94,6 +95,14 @@ func internalRoutes(s *Server) []route {
 			Features:   spec.Read,
 			Params:     []spec.Param{spec.String("kind", "Empty for an ordinary service, or `ingress-gateway`.").Required()},
 			Response:   topology.Summary{},
+		})),
+		on("/v1/internal/ui/service-metrics/", bind(get, h.serviceMetrics, spec.Operation{
+			Path: "{service}",
+			Summary: "Read the traffic of a service and its edges from Prometheus. " +
+				"Returns 404 without `ui_config.service_metrics`, 502 if Prometheus fails, and 504 if it is slow.",
+			Permission: "`service:read`. The lists are filtered.",
+			Features:   spec.Datacenter,
+			Response:   servicemetrics.Report{},
 		})),
 		on("/v1/internal/ui/gateway-services-nodes/", bind(get, h.gatewayServices, spec.Operation{
 			Path:       "{gateway}",

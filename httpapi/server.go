@@ -17,6 +17,7 @@ import (
 	"lictor/agent/registry"
 	"lictor/catalog/preparedquery"
 	"lictor/httpapi/listener"
+	"lictor/httpapi/servicemetrics"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/coalesce"
 	"lictor/internal/foundation/linger"
@@ -79,6 +80,8 @@ type Config struct {
 
 	UI     http.Handler // nil if the web UI is disabled
 	UIPath string       // path prefix of the UI, with a slash at both ends
+
+	ServiceMetrics *servicemetrics.Reader // nil unless ui_config.service_metrics is set
 }
 
 // A Server is the http.Handler for the HTTP API. It holds the middleware and helpers that all endpoints share.

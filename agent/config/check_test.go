@@ -95,6 +95,7 @@ func TestCheck(t *testing.T) {
 		{`ui_config { content_path = "v1" }`, "ui_config.content_path: is \"/v1/\", which belongs to the API"},
 		{`ui_config { content_path = "/v1/ui" }`, ""},
 		{`ui_config { metrics_proxy { base_url = "ftp://x" } }`, "base_url"},
+		{`ui_config { service_metrics = true }`, "needs the URL of Prometheus"},
 		{`ui_config { metrics_provider_options_json = "[]" }`, "JSON object"},
 		{`ui_config { dashboard_url_templates { service = "https://x/{{Service.Name}}" } }`, ""},
 		{`serf_lan_allowed_cidrs = ["10.0.0.0/99"]`, "serf_lan_allowed_cidrs"},

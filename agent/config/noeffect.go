@@ -37,10 +37,8 @@ func noEffectKeys() []NoEffect {
 		{"snapshot_agent.google_storage", "backups to Google"},
 		{"telemetry.certificate", "certificate telemetry settings"},
 		{"telemetry.disable_per_tenancy_usage_metrics", "per-tenancy usage metrics"},
-		{"ui_config.metrics_provider", "metrics in the web UI"},
 		{"ui_config.metrics_provider_files", "metrics in the web UI"},
 		{"ui_config.metrics_provider_options_json", "metrics in the web UI"},
-		{"ui_config.metrics_proxy", "metrics in the web UI"},
 		{"xds", "xDS update rate limit"},
 
 		// No feature is missing for these keys, so setting them causes no warning.
@@ -81,6 +79,8 @@ func noEffectKeys() []NoEffect {
 		{Key: "snapshot_agent.snapshot.stale"},
 		{Key: "snapshot_agent.tls_server_name"},
 		{Key: "snapshot_agent.token"},
+		{Key: "ui_config.metrics_provider"},
+		{Key: "ui_config.metrics_proxy.path_allowlist"},
 		{Key: "use_streaming_backend"},
 		{Key: "version"},
 		{Key: "version_metadata"},
@@ -97,8 +97,13 @@ func (c *Config) noEffect(origins map[string]Origin, dev bool) []NoEffect {
 			changed[key] = true
 		}
 	})
+	rows := noEffectKeys()
+	if !c.UI.ServiceMetrics {
+		const feature = "metrics in the web UI, which need ui_config.service_metrics = true"
+		rows = append(rows, NoEffect{"ui_config.metrics_provider", feature}, NoEffect{"ui_config.metrics_proxy", feature})
+	}
 	var found []NoEffect
-	for _, row := range noEffectKeys() {
+	for _, row := range rows {
 		for key := range changed {
 			if row.Feature != "" && covers([]string{row.Key}, key) {
 				found = append(found, row)

@@ -23,6 +23,17 @@ func TestIgnoredKeysWarn(t *testing.T) {
 	}
 }
 
+func TestMetricsProxyNeedsServiceMetrics(t *testing.T) {
+	const prometheus = `ui_config { metrics_provider = "prometheus" metrics_proxy { base_url = "http://prometheus:9090" } }`
+	got := mustLoad(t, Options{Dev: true, Fragments: []string{prometheus}}).NoEffect
+	if len(got) != 2 || got[1].Key != "ui_config.metrics_proxy" || !strings.Contains(got[1].Feature, "ui_config.service_metrics") {
+		t.Errorf("without the key: reported %v", got)
+	}
+	if got := mustLoad(t, Options{Dev: true, Fragments: []string{prometheus, `ui_config { service_metrics = true }`}}).NoEffect; len(got) != 0 {
+		t.Errorf("with the key: reported %v", got)
+	}
+}
+
 // Ignoring a restriction would allow what the operator has ruled out.
 func TestCurveRestrictionIsRefused(t *testing.T) {
 	for _, block := range []string{"defaults", "grpc", "https", "internal_rpc"} {

@@ -18,12 +18,14 @@ type UI struct {
 	ProviderJSON  string            `config:"metrics_provider_options_json" debug:"MetricsProviderOptionsJSON"` // options of the provider, a JSON object
 	Proxy         MetricsProxy      `config:"metrics_proxy" debug:"MetricsProxy"`
 	DashboardURLs map[string]string `config:"dashboard_url_templates" debug:"DashboardURLTemplates"` // dashboard URL templates, by dashboard type
+
+	ServiceMetrics bool `config:"service_metrics" debug:"ServiceMetrics"` // show mesh traffic from the Prometheus at metrics_proxy.base_url
 }
 
-// A MetricsProxy lets the web UI reach metrics through the agent.
+// A MetricsProxy says how the agent reaches Prometheus.
 type MetricsProxy struct {
-	BaseURL   string        `config:"base_url" debug:"BaseURL"`             // base URL of the metrics backend
-	Headers   []ProxyHeader `config:"add_headers" debug:"AddHeaders"`       // headers that are added to requests
+	BaseURL   string        `config:"base_url" debug:"BaseURL"`             // URL of Prometheus, for service_metrics
+	Headers   []ProxyHeader `config:"add_headers" debug:"AddHeaders"`       // headers for requests to Prometheus
 	Allowlist []string      `config:"path_allowlist" debug:"PathAllowlist"` // allowed paths under base_url
 }
 
@@ -56,6 +58,9 @@ func (u *UI) check(r *report) {
 	}
 	if u.Proxy.BaseURL != "" && !isHTTPURL(u.Proxy.BaseURL) {
 		r.reject("ui_config.metrics_proxy.base_url", "is %q, but must be a URL with http or https", u.Proxy.BaseURL)
+	}
+	if _, err := url.Parse(u.Proxy.BaseURL); u.ServiceMetrics && (u.Proxy.BaseURL == "" || err != nil) {
+		r.reject("ui_config.service_metrics", "needs the URL of Prometheus in ui_config.metrics_proxy.base_url")
 	}
 	for _, p := range u.Proxy.Allowlist {
 		if !path.IsAbs(p) {

@@ -4066,6 +4066,29 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: List the names of the OIDC auth methods, for a login form
       tags: [ACL auth methods and login]
+  /v1/internal/ui/service-metrics/{service}:
+    get:
+      description: |-
+        Read the traffic of a service and its edges from Prometheus. Returns 404 without `ui_config.service_metrics`, 502 if Prometheus fails, and 504 if it is slow.
+
+        Permission: `service:read`. The lists are filtered.
+      operationId: getInternalUiServiceMetricsByService
+      parameters:
+        - description: A service name.
+          in: path
+          name: service
+          required: true
+          schema: {type: string}
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ServicemetricsReport'}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Read the traffic of a service and its edges from Prometheus
+      tags: [Internal endpoints]
   /v1/internal/ui/service-topology/{service}:
     get:
       description: |-
@@ -9984,6 +10007,92 @@ components:
         Splits:
           items: {$ref: '#/components/schemas/ConfigSplit'}
           type: array
+      type: object
+    ServicemetricsEdge:
+      properties:
+        ClientErrors:
+          description: 4xx responses per second, which include denials
+          type: [number, "null"]
+        Connections:
+          description: new connections per second, for the protocol tcp
+          type: [number, "null"]
+        Datacenter: {description: empty for a peer's service, type: string}
+        History:
+          description: the last 15 minutes, oldest first; empty for an edge
+          items: {$ref: '#/components/schemas/ServicemetricsPoint'}
+          type: [array, "null"]
+        LatencyP50:
+          description: in milliseconds; null without requests
+          type: [number, "null"]
+        LatencyP99:
+          description: in milliseconds; null without requests
+          type: [number, "null"]
+        Name: {type: string}
+        Peer: {type: string}
+        Requests:
+          description: HTTP responses per second; null without data
+          type: [number, "null"]
+        ServerErrors:
+          description: 5xx responses per second
+          type: [number, "null"]
+      type: object
+    ServicemetricsPoint:
+      properties:
+        ClientErrors:
+          description: 4xx responses per second, which include denials
+          type: [number, "null"]
+        Connections:
+          description: new connections per second, for the protocol tcp
+          type: [number, "null"]
+        Requests:
+          description: HTTP responses per second; null without data
+          type: [number, "null"]
+        ServerErrors:
+          description: 5xx responses per second
+          type: [number, "null"]
+        Time: {description: in Unix seconds, format: int64, type: integer}
+      type: object
+    ServicemetricsReport:
+      properties:
+        Downstreams:
+          description: the busiest first
+          items: {$ref: '#/components/schemas/ServicemetricsEdge'}
+          type: [array, "null"]
+        Service:
+          anyOf:
+            - {$ref: '#/components/schemas/ServicemetricsTraffic'}
+            - {type: "null"}
+          description: what the service's proxies received; null without data
+        Truncated: {description: a list had more than 500 edges, type: boolean}
+        Upstreams:
+          description: the busiest first
+          items: {$ref: '#/components/schemas/ServicemetricsEdge'}
+          type: [array, "null"]
+      type: object
+    ServicemetricsTraffic:
+      properties:
+        ClientErrors:
+          description: 4xx responses per second, which include denials
+          type: [number, "null"]
+        Connections:
+          description: new connections per second, for the protocol tcp
+          type: [number, "null"]
+        History:
+          description: the last 15 minutes, oldest first; empty for an edge
+          items: {$ref: '#/components/schemas/ServicemetricsPoint'}
+          type: [array, "null"]
+        LatencyP50:
+          description: in milliseconds; null without requests
+          type: [number, "null"]
+        LatencyP99:
+          description: in milliseconds; null without requests
+          type: [number, "null"]
+        Requests:
+          description: HTTP responses per second; null without data
+          type: [number, "null"]
+        ServerErrors:
+          description: 5xx responses per second
+          type: [number, "null"]
       type: object
     Session:
       properties:

@@ -25,6 +25,7 @@ type Settings struct {
 	ACLs                  bool
 	BackupService         string
 	DashboardURLTemplates map[string]string
+	ServiceMetrics        bool `json:",omitempty"`
 }
 
 var (

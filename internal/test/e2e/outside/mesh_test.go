@@ -5,6 +5,7 @@ package outside
 import (
 	"fmt"
 	"net"
+	"net/http"
 
 	"lictor/internal/test/kit/fakevault"
 )
@@ -49,4 +50,17 @@ func peering(h *host, f fault) work {
 			return fmt.Errorf("the peering is %s", peering.State)
 		},
 	}
+}
+
+// prometheus stages the source of the topology's traffic. Each attempt names a new service, so that the cache cannot serve it.
+func prometheus(h *host, f fault) work {
+	url := h.web(f, "https", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"status": "success", "data": {"result": []}}`)
+	})
+	h.agent.Set(object{"ui_config": object{"service_metrics": true, "metrics_proxy": object{"base_url": url}}})
+	attempts := 0
+	return work{try: func() error {
+		attempts++
+		return h.agent.Call("GET", fmt.Sprint("/v1/internal/ui/service-metrics/web", attempts), nil, nil)
+	}}
 }

@@ -91,6 +91,7 @@ var parties = []row{
 	{party: "Vault as the CA", stage: vaultSigning, faults: brokenServices, log: "(?i)vault"},
 	{party: "Vault in a CA configuration", stage: vaultConfiguration, faults: brokenServices},
 	{party: "Vault of a cluster", stage: vaultSigning, faults: faults{silentHTTP1}, cluster: true},
+	{party: "Prometheus", stage: prometheus, faults: brokenServices, log: "Prometheus"},
 	{party: "peer", stage: peering, faults: faults{neverAccepts, silent, resets}, log: "peer"},
 
 	{party: "HTTP check", stage: urlCheck("http", agentCheck), faults: brokenTargets, survives: unfinishedBody, together: true},

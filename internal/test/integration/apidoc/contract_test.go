@@ -34,7 +34,7 @@ var unexercised = map[string]string{
 func TestOperationsMatchTheirDeclarations(t *testing.T) {
 	ca, trust := trustedCA(t)
 	c := &contract{
-		server: startServer(t, serverConfig+trust), ca: ca, validator: newValidator(t),
+		server: startServer(t, serverConfig+trust+fakePrometheus(t)), ca: ca, validator: newValidator(t),
 		vars: map[string]string{}, tokens: map[string]string{}, completed: map[string]bool{},
 	}
 	c.runScenario()

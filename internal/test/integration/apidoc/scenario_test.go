@@ -8,7 +8,9 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strconv"
+	"testing"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -23,6 +25,17 @@ const serverConfig = `
 	acl { enabled = true default_policy = "deny" }
 	telemetry { prometheus_retention_time = "1m" } performance { leave_drain_time = "1ms" }
 	consul { coordinate { update_period = "10ms" } }`
+
+// fakePrometheus starts a server that reports traffic for web and one upstream, and returns the configuration that uses it.
+func fakePrometheus(t *testing.T) string {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"status": "success", "data": {"result": [
+			{"metric": {"term": "service responses"}, "value": [1, "2"], "values": [[1, "2"]]},
+			{"metric": {"term": "upstream connections", "source": "web", "upstream": "db"}, "value": [1, "2"]}]}}`)
+	}))
+	t.Cleanup(s.Close)
+	return fmt.Sprintf("\nui_config { service_metrics = true metrics_proxy { base_url = %q } }", s.URL)
+}
 
 // runScenario fills the server with data and calls every operation. Later parts use the data of earlier ones.
 func (c *contract) runScenario() {
@@ -212,6 +225,7 @@ func (c *contract) internalEndpoints() {
 	c.get("/v1/internal/ui/services/page?sort=-instances", "/v1/internal/ui/nodes/page?search=n1", "/v1/internal/ui/service/web?list=instances&limit=1")
 	c.get("/v1/internal/ui/services?instance-health", "/v1/internal/ui/nodes", "/v1/internal/ui/node/n1", "/v1/internal/ui/catalog-overview",
 		"/v1/internal/ui/service-topology/web?kind=", "/v1/internal/ui/gateway-services-nodes/edge", "/v1/internal/ui/gateway-intentions/edge")
+	c.get("/v1/internal/ui/service-metrics/web")
 	c.do("PUT /v1/internal/service-virtual-ip", `{"Service": "db", "ManualVIPs": ["10.0.0.1"]}`)
 	c.do("PUT /v1/internal/service-virtual-ip", `{"Service": "web", "ManualVIPs": ["10.0.0.1"]}`)
 	c.expect(http.StatusNotFound, c.request("GET /v1/internal/ui/metrics-proxy/query"))
