@@ -303,15 +303,22 @@ func commands() []cli.Command {
 		{Name: "quota set", Args: "[flags] NAME", About: "Create or update a quota for keys, service instances or tokens. Omitted settings keep their values, and 0 removes a limit.",
 			Example: "lictor quota set -key-prefix=team-a/ -max-keys=10000 -max-bytes=64MiB team-a", New: operator.NewQuotaSet, Confirms: true},
 
-		{Name: "troubleshoot", Topic: cli.Diagnosis, About: "Diagnose common problems and suggest fixes. The exit code is 1 if a problem is found."},
+		{Name: "troubleshoot", Topic: cli.Diagnosis,
+			About: "Diagnose common problems and suggest fixes. The exit code is 1 if a problem is found, except with troubleshoot proxy."},
 		{Name: "troubleshoot check", Args: "[flags] CHECK-ID", About: "Diagnose a failing health check.",
 			Example: "lictor troubleshoot check service:web1", New: diagnose.NewTroubleshootCheck},
 		{Name: "troubleshoot leader", Args: "[flags]", About: "Diagnose a missing leader or unhealthy servers.",
 			Example: "lictor troubleshoot leader", New: diagnose.NewTroubleshootLeader},
 		{Name: "troubleshoot ports", Args: "[flags]", About: "Check which TCP ports are open on a host. Probes the standard agent ports by default.",
 			Example: "lictor troubleshoot ports -host=10.0.0.1 -ports=8300,8301", New: diagnose.NewTroubleshootPorts},
+		{Name: "troubleshoot proxy", Args: "[flags]", About: "Diagnose an Envoy proxy and one of its upstreams through Envoy's admin API. " +
+			"Run it on Envoy's host, because it tries to connect to the local application and to endpoints that Envoy has failed to reach. " +
+			"As in Consul, the exit code is 0 even if a problem is found.",
+			Example: "lictor troubleshoot proxy -upstream-envoy-id=db", New: diagnose.NewTroubleshootProxy},
 		{Name: "troubleshoot service", Args: "[flags] SERVICE", About: "Diagnose why instances are missing from DNS, and what their proxies cannot enforce.",
 			Example: "lictor troubleshoot service web", New: diagnose.NewTroubleshootService},
+		{Name: "troubleshoot upstreams", Args: "[flags]", About: "List the upstreams of an Envoy proxy, with the IDs and addresses for troubleshoot proxy.",
+			Example: "lictor troubleshoot upstreams -envoy-admin-endpoint=127.0.0.1:19000", New: diagnose.NewTroubleshootUpstreams},
 
 		{Name: "migrate", Topic: cli.Setup, About: "Move a running Consul cluster to Lictor."},
 		{Name: "migrate check", Args: "[flags]", About: "List what blocks the migration of a Consul cluster. It changes nothing, needs a management token, and exits with 2 if there are blockers.",

@@ -1,0 +1,146 @@
+package diagnose
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/test/kit/testport"
+)
+
+const mockProxyToken = "0b7f2c58-1e64-4a3d-8c19-5e6f7a8b9c02"
+
+// runWithMockEnvoy runs a command against an admin API with these responses, and an agent that allows every call.
+func runWithMockEnvoy(t *testing.T, command func(*flag.FlagSet, *cli.Console) cli.RunFunc, responses map[string]string, args ...string) (string, error) {
+	t.Helper()
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"Allowed":true}`) }))
+	defer agent.Close()
+	envoy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(fmt.Sprint(r.Header, r.URL), mockProxyToken) {
+			t.Error("Envoy got the token")
+		}
+		if responses[r.URL.Path] == "redirect" {
+			http.Redirect(w, r, agent.URL, http.StatusFound)
+		}
+		_, _ = io.WriteString(w, cmp.Or(responses[r.URL.Path], "{}"))
+	}))
+	defer envoy.Close()
+	var out strings.Builder
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	run := command(fs, &cli.Console{Out: &out, Err: &out, Getenv: func(string) string { return "" }})
+	if err := fs.Parse(append(args, "-token="+mockProxyToken, "-http-addr="+agent.URL, "-envoy-admin-endpoint="+envoy.Listener.Addr().String())); err != nil {
+		t.Fatal(err)
+	}
+	err := run(t.Context(), nil)
+	for _, forbidden := range []string{mockProxyToken, "PRIVATE", "\x1b"} {
+		if text := fmt.Sprint(out.String(), err); strings.Contains(text, forbidden) {
+			t.Errorf("the output has %q: %s", forbidden, text)
+		}
+	}
+	return out.String(), err
+}
+
+func mockEnvoyDump(listeners, clusters string) string {
+	return `{"configs":[{"bootstrap":{"node":{"cluster":"web"},"token":"` + mockProxyToken + `"}},{"dynamic_listeners":[` + listeners +
+		`]},{"dynamic_active_clusters":[` + clusters + `]}]}`
+}
+
+func mockEnvoyListener(id, filter string) string {
+	return `{"name":"` + id + `:::1:5000","active_state":{"listener":{"address":{"socket_address":{"address":"::1","port_value":5000}},` +
+		`"traffic_direction":"OUTBOUND","filter_chains":[{"filters":[{"config_discovery":{}},{"typed_config":{"cluster":{"custom":1}}},` +
+		`{"typed_config":` + filter + `}]}]}}}`
+}
+
+func TestTroubleshootProxy(t *testing.T) {
+	open := httptest.NewServer(http.NotFoundHandler())
+	defer open.Close()
+	reachable, closed := open.Listener.Addr().String(), testport.Addr(t)
+	at := func(d time.Duration) string { return time.Now().Add(d).Format(time.RFC3339) }
+	leaf := func(from, until time.Duration) string {
+		return `{"certificates":[{"cert_chain":[{"valid_from":"` + at(from) + `","expiration_time":"` + at(until) + `"}]}]}`
+	}
+	cluster := func(name, sni string) string {
+		return `{"cluster":{"name":"` + name + `","transport_socket":{"typed_config":{"sni":"` + sni + `","common_tls_context":{"validation_context":` +
+			`{"match_typed_subject_alt_names":[{"matcher":{"exact":"spiffe://x.consul/ns/default/dc/dc1/svc/db"}}]}}}}}}`
+	}
+	host := func(address, health string, failures int) string {
+		return fmt.Sprintf(`{"cluster_statuses":[{"name":"db","host_statuses":[{"address":{"socket_address":{"address":"127.0.0.1","port_value":%s}},`+
+			`"health_status":{%s},"stats":[{"name":"cx_connect_fail","value":"%d"},{"name":"cx_total","value":"9"}]}]}]}`,
+			strings.TrimPrefix(address, "127.0.0.1:"), health, failures)
+	}
+	tcp, local := mockEnvoyListener("db", `{"cluster":"db"}`), cluster("db", "db.default.dc1.internal.x.consul")
+	peer := mockEnvoyDump(tcp, cluster("db", "db.default.default.west.external.x.consul"))
+	rejected := func(age time.Duration, details string) string {
+		return mockEnvoyDump(tcp+`,{"name":"x","error_state":{"last_update_attempt":"`+at(-age)+`","details":"`+details+`"}}`, local)
+	}
+	failover := mockEnvoyDump(mockEnvoyListener("db", `{"cluster":"all"}`),
+		local+`,{"cluster":{"name":"all","cluster_type":{"typed_config":{"clusters":["empty","db"]}}}}`)
+	split := `{"route_config":{"virtual_hosts":[{"routes":[{"route":{"weighted_clusters":{"clusters":[{"name":"db","weight":1},{"name":"off"}]}}}]}]}}`
+	type responses = map[string]string
+	for name, c := range map[string]struct {
+		responses responses
+		findings  int
+		want      string
+	}{
+		"healthy":          {nil, 0, "intentions allow web to call db"},
+		"expired":          {responses{"/certs": leaf(-2*time.Hour, -time.Hour)}, 1, "certificate expired at"},
+		"not yet valid":    {responses{"/certs": leaf(time.Hour, 2*time.Hour)}, 1, "not valid before"},
+		"no certificate":   {responses{"/certs": "{}"}, 1, "no leaf certificate"},
+		"missing route":    {responses{"/config_dump": mockEnvoyDump(mockEnvoyListener("db", `{"rds":{"route_config_name":"r"}}`), "")}, 1, "the route r"},
+		"missing cluster":  {responses{"/config_dump": mockEnvoyDump(tcp, "")}, 1, "no active cluster db"},
+		"unused split":     {responses{"/config_dump": mockEnvoyDump(mockEnvoyListener("db", split), local)}, 0, "cluster db: 1 of 1"},
+		"failed over":      {responses{"/config_dump": failover}, 0, "failed over to target 1"},
+		"critical":         {responses{"/clusters": host(closed, `"eds_health_status":"UNHEALTHY"`, 2)}, 1, "no healthy endpoint"},
+		"ejected":          {responses{"/clusters": host(reachable, `"failed_outlier_check":true`, 0)}, 1, "ejected " + reachable},
+		"peer":             {responses{"/config_dump": peer}, 0, "The peer's intentions decide"},
+		"peer's gateway":   {responses{"/config_dump": peer, "/clusters": host(closed, "", 2)}, 1, "mesh gateway at " + closed + " is unreachable"},
+		"past failures":    {responses{"/clusters": host(reachable, "", 2)}, 0, "now, but 2 of 9 connections have failed since Envoy started"},
+		"past rejection":   {responses{"/config_dump": rejected(time.Hour, "bad"), "/stats": `{"stats":[{"name":"a.update_rejected","value":2}]}`}, 0, "started: 2"},
+		"key in a reason":  {responses{"/config_dump": rejected(0, `bad: key { inline_string: PRIVATE }`)}, 1, "bad: key\n"},
+		"token and escape": {responses{"/config_dump": rejected(0, `\u001b[2J `+mockProxyToken)}, 1, "[2J <hidden>"},
+	} {
+		all := responses{"/config_dump": mockEnvoyDump(tcp, local), "/certs": leaf(-time.Hour, time.Hour), "/clusters": host(reachable, "", 0)}
+		maps.Copy(all, c.responses)
+		out, err := runWithMockEnvoy(t, NewTroubleshootProxy, all, "-upstream-envoy-id=db")
+		if err != nil || !strings.Contains(out, c.want) || strings.Count(out, "FOUND") != c.findings {
+			t.Errorf("%s: want %d findings and %q, got %v and\n%s", name, c.findings, c.want, err, out)
+		}
+	}
+}
+
+func TestTroubleshootRefusesOtherServers(t *testing.T) {
+	for body, want := range map[string]string{
+		"<html>" + mockProxyToken: "invalid character", `{"configs":[`: "unexpected EOF", "[]": "cannot unmarshal", "{}": "is not Envoy's", "redirect": "status 302",
+	} {
+		out, err := runWithMockEnvoy(t, NewTroubleshootUpstreams, map[string]string{"/config_dump": body})
+		if err == nil || !strings.Contains(err.Error(), want) || out != "" {
+			t.Errorf("%s: want %q, got %v and %q", body, want, err, out)
+		}
+	}
+}
+
+func TestTroubleshootBoundsEnvoyOutput(t *testing.T) {
+	var listeners, routes []string
+	for i := range maxListedUpstreams + 4 {
+		listeners = append(listeners, mockEnvoyListener(fmt.Sprint(`\u001bs`, i), `{"cluster":"db"}`))
+		routes = append(routes, fmt.Sprintf(`{"route":{"cluster":"c%d"}}`, i))
+	}
+	listeners = append(listeners, mockEnvoyListener("router", `{"route_config":{"virtual_hosts":[{"routes":[`+strings.Join(routes, ",")+`]}]}}`))
+	responses := map[string]string{"/config_dump": mockEnvoyDump(strings.Join(listeners, ","), "")}
+	out, err := runWithMockEnvoy(t, NewTroubleshootUpstreams, responses)
+	if lines := strings.Count(out, "\n"); err != nil || lines > maxListedUpstreams+10 || !strings.Contains(out, "  and 5 more\n") {
+		t.Errorf("upstreams: %d lines, %v", lines, err)
+	}
+	out, err = runWithMockEnvoy(t, NewTroubleshootProxy, responses, "-upstream-envoy-id=router")
+	if err != nil || strings.Count(out, "\n") > 30 || !strings.Contains(out, "only 10 of 1004 clusters") {
+		t.Errorf("proxy: %v\n%s", err, out)
+	}
+}

@@ -1,0 +1,200 @@
+package diagnose
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"time"
+
+	"lictor/internal/foundation/sys/socket"
+)
+
+const (
+	envoyAppCluster     = "local_app"
+	maxFailingEndpoints = 3 // that are described for one cluster
+	maxEndpointProbes   = 8
+	endpointTimeout     = 2 * time.Second
+	intentionTimeout    = 3 * time.Second
+)
+
+// checkCluster describes a cluster that a route leads to. With failover, that is an aggregate of one cluster for each target.
+func (d *envoyDiagnosis) checkCluster(ctx context.Context, name string) {
+	d.clusters++
+	if d.clusters > maxEnvoyItems {
+		return
+	}
+	cluster, exists := d.config.clusters[name]
+	if !exists {
+		d.found("Envoy has no active cluster "+name, "Envoy has rejected it, or still waits for its endpoints or certificates. Read the agent's log.")
+		return
+	}
+	targets := cluster.Aggregate.Config.Clusters
+	if len(targets) == 0 {
+		targets = []string{name}
+	}
+	active := slices.IndexFunc(targets, func(t string) bool { return slices.ContainsFunc(d.state.hosts(t), envoyHost.isHealthy) })
+	switch {
+	case cluster.Type == "ORIGINAL_DST":
+		d.ok("cluster %s connects to the address that the application dials", name)
+	case active < 0:
+		d.found(fmt.Sprintf("cluster %s has no healthy endpoint", name),
+			"Check the instances, their sidecars and any gateways with: lictor troubleshoot service "+d.config.service)
+	case active > 0:
+		d.note("cluster %s has failed over to target %d, because those before it have no healthy endpoint", name, active)
+	}
+	// The targets after the one in use get no traffic.
+	if active >= 0 {
+		targets = targets[:active+1]
+	}
+	for _, target := range targets[:min(len(targets), maxEnvoyItems)] {
+		d.checkEndpoints(ctx, target)
+	}
+	d.checkIntention(ctx, d.config.clusters[targets[max(active, 0)]])
+}
+
+func (d *envoyDiagnosis) checkEndpoints(ctx context.Context, cluster string) {
+	hosts := d.state.hosts(cluster)
+	var ejected []string
+	var failing []envoyHost
+	var healthy, failedRequests int64
+	for _, h := range hosts {
+		if h.isHealthy() {
+			healthy++
+		}
+		if h.Health.Ejected {
+			ejected = append(ejected, h.Address.String())
+		}
+		if h.stat("cx_connect_fail") > 0 && (h.isHealthy() || h.Health.Ejected) { // a critical endpoint gets no traffic
+			failing = append(failing, h)
+		}
+		failedRequests += h.stat("rq_error")
+	}
+	if healthy > 0 {
+		d.ok("healthy endpoints of cluster %s: %d of %d", cluster, healthy, len(hosts))
+	}
+	if len(ejected) > 0 {
+		d.note("Envoy has ejected %s from cluster %s after repeated failures, and will try again later", envoyList(ejected), cluster)
+	}
+	role := "the sidecar or gateway"
+	if d.config.clusters[cluster].isImported() {
+		role = "the mesh gateway"
+	}
+	slices.SortStableFunc(failing, func(a, b envoyHost) int { return cmp.Compare(b.stat("cx_connect_fail"), a.stat("cx_connect_fail")) })
+	for _, h := range failing[:min(len(failing), maxFailingEndpoints)] {
+		d.explainFailures(ctx, h, role, "Check that it is running, that it is registered with an address that this host can reach, and any firewall on the way.",
+			"If calls still fail, the TLS handshake does: check the certificates and, behind a gateway, its route to the service")
+	}
+	if len(failing) > maxFailingEndpoints {
+		d.note("connections to %d more endpoints have failed since Envoy started", len(failing)-maxFailingEndpoints)
+	}
+	if failedRequests > 0 && len(failing) == 0 {
+		d.note("failed requests to cluster %s since Envoy started: %d. The cause may be gone. If not, run this command at the destination's sidecar",
+			cluster, failedRequests)
+	}
+}
+
+func (d *envoyDiagnosis) checkApplication(ctx context.Context) {
+	const fix = "Start the application, or correct the service's port, or the sidecar's local_service_address and local_service_port."
+	hosts := d.state.hosts(envoyAppCluster)
+	if len(hosts) == 0 {
+		return
+	}
+	switch h := hosts[0]; {
+	case h.Address.Socket.Port == 0 && h.Address.Pipe.Path == "": // the service only makes calls
+	case h.stat("cx_connect_fail") > 0:
+		d.explainFailures(ctx, h, "the local application", fix, "The cause may be gone")
+	case h.stat("cx_active") > 0 || d.probe(ctx, h.Address) == nil:
+		d.ok("the local application accepts connections at %s", h.Address)
+	default:
+		d.note("the local application does not listen at %s, unless Envoy runs on another host than this command. That affects only inbound calls", h.Address)
+	}
+}
+
+// explainFailures connects to an endpoint that Envoy has failed to reach, because Envoy's counters do not say when that was.
+func (d *envoyDiagnosis) explainFailures(ctx context.Context, h envoyHost, role, fix, ifReachable string) {
+	history := fmt.Sprintf("%d of %d connections have failed since Envoy started", h.stat("cx_connect_fail"), h.stat("cx_total"))
+	if _, probed := d.probes[h.Address.String()]; !probed && len(d.probes) >= maxEndpointProbes {
+		d.note("%s at %s: %s. The cause may be gone", role, h.Address, history)
+		return
+	}
+	if err := d.probe(ctx, h.Address); err != nil {
+		d.found(fmt.Sprintf("%s at %s is unreachable: %s, and one from this command fails now (%s)", role, h.Address, history, err), fix)
+		return
+	}
+	if d.config.listener(envoyOutboundListener) != nil && h.Address.Pipe.Path == "" && !net.ParseIP(h.Address.Socket.Address).IsLoopback() {
+		d.note("%s at %s: %s. The cause may be gone. This command cannot tell, because a transparent proxy accepts all its connections", role, h.Address, history)
+		return
+	}
+	d.note("%s at %s accepts a connection from this command now, but %s. %s", role, h.Address, history, ifReachable)
+}
+
+// probe opens a connection, and closes it without sending anything.
+func (d *envoyDiagnosis) probe(ctx context.Context, a envoyAddress) error {
+	if err, probed := d.probes[a.String()]; probed {
+		return err
+	}
+	network := "tcp"
+	if a.Pipe.Path != "" {
+		network = "unix"
+	}
+	ctx, cancel := context.WithTimeout(ctx, endpointTimeout)
+	defer cancel()
+	conn, err := new(socket.Dialer).DialContext(ctx, network, a.String())
+	if err == nil {
+		conn.Close()
+	}
+	d.probes[a.String()] = err
+	return err
+}
+
+// checkIntention asks the agent, because only the destination's proxy has the intentions.
+func (d *envoyDiagnosis) checkIntention(ctx context.Context, cluster envoyCluster) {
+	source, destination := d.config.service, cluster.service()
+	if cluster.isImported() {
+		d.ok("%s is a service of a peer. The peer's intentions decide who may call it", destination)
+		return
+	}
+	if d.agent == nil || destination == "" || d.intentions[destination] {
+		return
+	}
+	d.intentions[destination] = true
+	ctx, cancel := context.WithTimeout(ctx, intentionTimeout)
+	defer cancel()
+	var check struct{ Allowed bool }
+	client, err := d.agent.Client()
+	if err == nil {
+		err = client.Get(ctx, "/v1/connect/intentions/check", url.Values{"source": {source}, "destination": {destination}}, &check)
+	}
+	if err != nil {
+		d.agent = nil
+		d.note("intentions were not checked, which needs an agent (-http-addr) and service:read on %s: %s", destination, err)
+		return
+	}
+	if check.Allowed {
+		d.ok("intentions allow %s to call %s", source, destination)
+		return
+	}
+	// The check also denies a caller whose intention has permissions.
+	var matches map[string][]struct {
+		SourcePeer, DestinationName string
+		Permissions                 []struct{}
+	}
+	if err := client.Get(ctx, "/v1/connect/intentions/match", url.Values{"by": {"source"}, "name": {source}}, &matches); err != nil {
+		d.note("intentions deny some or all calls from %s to %s. Telling which needs intention:read on %s: %s", source, destination, source, err)
+		return
+	}
+	for _, i := range matches[source] {
+		if i.SourcePeer == "" && i.DestinationName == destination {
+			if len(i.Permissions) > 0 {
+				d.note("the intention from %s to %s has HTTP permissions, so it depends on the request. A denied request gets status 403", source, destination)
+				return
+			}
+			break
+		}
+	}
+	d.found(fmt.Sprintf("intentions deny calls from %s to %s", source, destination),
+		fmt.Sprintf("If they should be allowed, add %s as a source to the service-intentions config entry of %s.", source, destination))
+}
