@@ -315,7 +315,7 @@ func commands() []cli.Command {
 			"Run it on Envoy's host, because it tries to connect to the local application and to endpoints that Envoy has failed to reach. " +
 			"As in Consul, the exit code is 0 even if a problem is found.",
 			Example: "lictor troubleshoot proxy -upstream-envoy-id=db", New: diagnose.NewTroubleshootProxy},
-		{Name: "troubleshoot service", Args: "[flags] SERVICE", About: "Diagnose why instances are missing from DNS, and what their proxies cannot enforce.",
+		{Name: "troubleshoot service", Args: "[flags] SERVICE", About: "Diagnose why instances are missing from DNS, or why their mesh calls fail.",
 			Example: "lictor troubleshoot service web", New: diagnose.NewTroubleshootService},
 		{Name: "troubleshoot upstreams", Args: "[flags]", About: "List the upstreams of an Envoy proxy, with the IDs and addresses for troubleshoot proxy.",
 			Example: "lictor troubleshoot upstreams -envoy-admin-endpoint=127.0.0.1:19000", New: diagnose.NewTroubleshootUpstreams},

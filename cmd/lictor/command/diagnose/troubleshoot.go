@@ -29,6 +29,7 @@ type diagnosis struct {
 	found      int
 
 	addressReported bool
+	onlyUpstream    peerTarget // the upstream that troubleshoot service follows, or zero for all
 }
 
 // ok prints a successful step.

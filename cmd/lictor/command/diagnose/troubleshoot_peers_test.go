@@ -18,7 +18,7 @@ func TestPeerUpstreams(t *testing.T) {
 		direct   = `"Proxy":{"Upstreams":[{"DestinationName":"api","DestinationPeer":"East"}]}`
 		failover = `"Proxy":{"Upstreams":[{"DestinationName":"backend"}]}`
 		local    = `"Proxy":{"MeshGateway":{"Mode":"local"},"Upstreams":[{"DestinationName":"api","DestinationPeer":"east"}]}`
-		healthy  = `[{"Checks":[{"Status":"critical"}]},{"Checks":[{"Status":"passing"}]}]`
+		healthy  = `[{"Checks":[{"Status":"critical"}]},{"Service":{"Address":"192.0.2.1","Port":8443},"Checks":[{"Status":"passing"}]}]`
 		critical = `[{"Checks":[{"Status":"critical"}]}]`
 		works    = `ok     service "api" of peer "east" is exported and healthy`
 		denied   = "denied"
@@ -27,8 +27,10 @@ func TestPeerUpstreams(t *testing.T) {
 	const both = `,"Mesh":true,"PeerMesh":true`
 	on := east("ACTIVE", both+`,"StreamStatus":{"ImportedServices":["api"]}`)
 	for name, c := range map[string]struct{ sidecar, peerings, imported, gateways, want string }{
-		"no peer":            {sidecar: `"Proxy":{"Upstreams":[{"DestinationName":"db"}]}`},
-		"works":              {direct, on, healthy, "", works},
+		"no peer": {sidecar: `"Proxy":{"Upstreams":[{"DestinationName":"db"}]}`},
+		"works":   {direct, on, healthy, "", works},
+		"gateway addresses": {direct, on, healthy, "", works + `. The peer's intentions decide who may call it
+ok     the sidecars dial the mesh gateways of peer "east" at ["192.0.2.1:8443"]`},
 		"failover":           {failover, on, healthy, "", works},
 		"no peering":         {direct, "", "", "", "there is no such peering"},
 		"pending":            {direct, east("PENDING", `,"Mesh":true`), "", "", "is PENDING, not ACTIVE"},
@@ -63,7 +65,7 @@ func TestPeerUpstreams(t *testing.T) {
 			t.Fatal(err)
 		}
 		d := &diagnosis{console: console, client: client}
-		d.peerUpstreams(t.Context(), "web")
+		d.mesh(t.Context(), "web", "dc1", peerTarget{})
 		agent.Close()
 		got := out.String()
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") || strings.Contains(got, works) != strings.Contains(c.want, works) {

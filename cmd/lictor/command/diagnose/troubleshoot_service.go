@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -25,7 +26,7 @@ func (i serviceInstance) address() string {
 	return i.Node.Address
 }
 
-// service diagnoses why a service or some of its instances are missing from DNS.
+// service diagnoses why a service or some of its instances are missing from DNS, and why its mesh calls fail.
 func (d *diagnosis) service(ctx context.Context, name string) error {
 	self, err := d.self(ctx)
 	if err != nil {
@@ -49,7 +50,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	d.syncFailures(self)
 	d.builtinProxies(ctx, name)
 	d.closedProxies(ctx, self, name)
-	d.peerUpstreams(ctx, name)
+	d.mesh(ctx, name, cmp.Or(d.datacenter, self.Config.Datacenter), d.onlyUpstream)
 	if len(instances) == 0 {
 		if registered {
 			return nil
@@ -181,5 +182,13 @@ func (d *diagnosis) instance(i serviceInstance, onlyPassing bool) bool {
 
 // NewTroubleshootService implements "lictor troubleshoot service".
 func NewTroubleshootService(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	return diagnose("service name", (*diagnosis).service)(fs, c)
+	upstream := fs.String("upstream", "", "Follow only the upstream with this `name`. For a transparent proxy, it can be any service.")
+	peer := fs.String("upstream-peer", "", "The `peer` that exports the service in -upstream.")
+	return diagnose("service name", func(d *diagnosis, ctx context.Context, name string) error {
+		if *peer != "" && *upstream == "" {
+			return cli.Failf("-upstream-peer needs -upstream")
+		}
+		d.onlyUpstream = peerTarget{*peer, *upstream}
+		return d.service(ctx, name)
+	})(fs, c)
 }
