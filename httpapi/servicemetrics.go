@@ -25,7 +25,11 @@ func (h summaryHandler) serviceMetrics(w http.ResponseWriter, r *http.Request) (
 			return nil, badRequest("Missing or invalid service or datacenter name")
 		}
 	}
-	az, err := aclHandler(h).datacenterAuthorizer(r)
+	resolve := aclHandler(h).datacenterAuthorizer
+	if !h.ACLs {
+		resolve = h.authorizer // another datacenter would refuse to resolve a token
+	}
+	az, err := resolve(r)
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,9 @@ import (
 
 	"lictor/httpapi/servicemetrics"
 	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/foundation/telemetry"
+	"lictor/internal/rpc"
 )
 
 // policyAuthorizer is the authorizer of a token with one policy.
@@ -90,6 +92,47 @@ func TestServiceMetrics(t *testing.T) {
 		filtered := w.Header().Get("X-Consul-Results-Filtered-By-ACLs") != ""
 		if w.Code != c.status || edges != c.edges || filtered != c.filtered || requests.Load() != c.requests {
 			t.Errorf("%+v: status %d, filtered %v, %d requests: %s", c, w.Code, filtered, requests.Load(), w.Body)
+		}
+	}
+}
+
+// remoteACLs is a datacenter in which no token has a policy, or in which ACLs are disabled.
+type remoteACLs struct{ enabled bool }
+
+func (d remoteACLs) Call(_ context.Context, _ rpc.Header, _ string, _, reply any) error {
+	if !d.enabled {
+		return rpc.Errorf("acl_disabled", "ACL support disabled")
+	}
+	*reply.(**aclstore.Resolution) = &aclstore.Resolution{}
+	return nil
+}
+
+// A policy can be limited to some datacenters, so local permissions say nothing about another one.
+func TestServiceMetricsOfAnotherDatacenter(t *testing.T) {
+	prometheus := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if query := r.FormValue("query"); !strings.Contains(query, `"dc2"`) || strings.Contains(query, "dc1") {
+			t.Errorf("query: %s", query)
+		}
+		fmt.Fprint(w, `{"status": "success"}`)
+	}))
+	defer prometheus.Close()
+	metrics, err := telemetry.New(telemetry.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := slog.New(slog.DiscardHandler)
+	for acls, want := range map[bool]int{false: http.StatusOK, true: http.StatusForbidden} {
+		s := New(Config{
+			Metrics: metrics, Log: log, Datacenter: "dc1", ACLs: acls, Caller: remoteACLs{acls},
+			ServiceMetrics: servicemetrics.New(t.Context(), servicemetrics.Config{BaseURL: prometheus.URL, Datacenter: "dc1", Log: log}),
+			Resolve: func(context.Context, string) (acl.Authorizer, error) {
+				return policyAuthorizer{acl.NewPolicySet(nil, acl.Defaults{AllowAll: true})}, nil
+			},
+		})
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/internal/ui/service-metrics/web?dc=dc2", nil))
+		if w.Code != want {
+			t.Errorf("ACLs %v: %d %s", acls, w.Code, w.Body)
 		}
 	}
 }
