@@ -23,7 +23,7 @@ e2e-deploy: build ## validate the monitoring, Compose and Kubernetes files in di
 	dist/helm/manifest | diff dist/kubernetes.yaml - || { echo "run: dist/helm/manifest >dist/kubernetes.yaml"; exit 1; }
 e2e-dist: dist ## test the release files, and installing the last commit from source; needs dpkg, gpg and unzip, and root and rpm for all tests
 	PLATFORMS='$(PLATFORMS)' DISCOVER_PLATFORMS='$(DISCOVER_PLATFORMS)' $(E2E) -timeout 20m ./internal/test/e2e/install
-e2e-envoy: build $(call released,0.7.2 0.8.0) ## send real traffic through Envoy during routine work, denies and upgrades, also between peers and in pods without an agent; takes RUN=REGEXP; needs Linux, iproute2, iptables, and Envoy in PATH or ENVOY=/path
+e2e-envoy: build $(call released,0.7.2 0.8.0) ## send real traffic through Envoy during routine work, denies and upgrades, also between peers and in pods without an agent; takes RUN=REGEXP; needs Linux, iproute2, iptables, prometheus, and Envoy in PATH or ENVOY=/path
 	$(E2E) -parallel 6 -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/envoy
 e2e-envoy-manual: build ## run the manual's Envoy examples and a Nomad job on the production cluster; RUN=REGEXP follows TestEnvoy; needs what programs needs, and Envoy in PATH or ENVOY=/path
 	$(E2E) -timeout 30m -run 'TestEnvoy$(value RUN)' ./internal/test/e2e/production
