@@ -75,3 +75,34 @@ test('node names stay on one line', async ({ page, open, agent }) => {
   }
   await agent.api('PUT', '/v1/catalog/deregister', { Node });
 });
+
+test('the node list shows the version of each agent, and the leader', async ({ page, open, agent }) => {
+  const external = 'db "(primary\\';
+  await agent.api('PUT', '/v1/catalog/register', { Node: external, Address: '127.0.0.1' });
+  const { Servers } = await agent.api<{ Servers: { Node: string; Leader: boolean }[] }>('GET', '/v1/operator/raft/configuration');
+  const leader = Servers.find((server) => server.Leader)!.Node;
+  const row = (hasText: string | RegExp) => page.locator('tbody tr').filter({ hasText });
+
+  await open('/ui/dc1/nodes', await agent.tokenWith('node_prefix "" { policy = "read" }'));
+  await expect(row(/Lictor \d+\.\d+\.\d+/)).toHaveText([/client-1/, /server-1/, /server-2/, /server-3/]);
+  await expect(row('Leader')).toContainText([leader]);
+  await expect(row('Leader')).toHaveCount(1);
+  await expect(row(external)).not.toContainText(/Lictor|Consul/);
+  await audit(page, 'node-versions');
+  await auditNarrow(page, 'node-versions');
+
+  // Only the members on the page are read.
+  const searched = page.waitForResponse(/members.*client-1%29/);
+  await page.getByLabel('Search nodes').fill('client-1');
+  expect(await (await searched).json()).toHaveLength(1);
+
+  const json = [
+    { Name: 'client-1', Status: 1, Tags: { build: '1.16.4:a6d4e2a1' } },
+    { Name: 'server-1', Status: 1, Tags: { build: '1.21.4:ef655cd0' } },
+  ];
+  await page.route('**/v1/agent/members?*', (route) => route.fulfill({ json }));
+  await open('/ui/dc1/nodes');
+  await expect(row('client-1')).toContainText('Consul 1.16.4');
+  await expect(row('server-1')).toContainText('Lictor 0.1.0');
+  await agent.api('PUT', '/v1/catalog/deregister', { Node: external });
+});

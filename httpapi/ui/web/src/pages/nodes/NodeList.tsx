@@ -6,10 +6,12 @@ import { PagedTable } from '../../catalog/PagedTable';
 import { StatusBadge, StatusCounts } from '../../catalog/Status';
 import type { Check, Node } from '../../catalog/types';
 import { usePage, type PageCounts } from '../../catalog/usePage';
+import { Badge } from '../../components/Badge';
 import { count } from '../../components/format';
 import { NodeLink } from '../../components/NodeLink';
 import { Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
+import { useAgents } from './agents';
 
 interface NodePage extends PageCounts {
   /** `Checks` has only the critical and warning ones. */
@@ -24,6 +26,8 @@ function toRow({ Node, Checks }: NodePage['Nodes'][number]) {
 
 export function NodeList() {
   const query = usePage<NodePage>('/v1/internal/ui/nodes/page', { sortKeys: ['node', 'health', 'service-checks', 'address'] });
+  const agents = useAgents(query.data?.Nodes.map((row) => row.Node.Node) ?? []);
+  const versionColumn = { title: 'Version', class: 'wide-only', cell: (n: Node) => agents?.get(n.Node)?.version };
   return (
     <Page title="Nodes" subtitle={query.data && count(query.data.Total, 'node')}>
       <QueryState query={query}>
@@ -42,6 +46,8 @@ export function NodeList() {
                 cell: (n) => (
                   <>
                     <NodeLink node={n.Node} /> <OriginBadge node={n} />
+                    {agents?.get(n.Node)?.leader && <Badge tone="info">Leader</Badge>}
+                    <small class="narrow-only">{versionColumn.cell(n)}</small>
                   </>
                 ),
               },
@@ -65,6 +71,7 @@ export function NodeList() {
                   </>
                 ),
               },
+              ...(agents ? [versionColumn] : []),
               { title: 'Address', class: 'wide-only', sortKey: true, cell: (n) => <code>{n.Address}</code> },
             ]}
             empty={

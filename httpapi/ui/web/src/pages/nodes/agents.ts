@@ -1,0 +1,43 @@
+import { useQuery } from '../../api/useQuery';
+import { route } from '../../app/router';
+import { settings } from '../../app/settings';
+import { hostPort } from '../../catalog/names';
+
+/** A row of /v1/agent/members?releases. */
+interface Member {
+  Name: string;
+  Addr: string;
+  Status: number;
+  Tags: Record<string, string>;
+  Release?: string;
+}
+
+const statusLeft = 3;
+
+/** Lictor 0.1.0 advertises no release. Its build tag has the claimed version of Consul, and its own commit or none. */
+const firstReleaseBuild = /^1\.21\.4(:|:ef655cd.*)?$/;
+
+function version({ Release, Tags: { build = '' } }: Member) {
+  if (Release) return `Lictor ${Release}`;
+  return firstReleaseBuild.test(build) ? 'Lictor 0.1.0' : `Consul ${build.split(':')[0]}`;
+}
+
+/** Selects members by name. Special characters become wildcards, which need no quoting and at worst select a few more. */
+const nameFilter = (names: string[]) => `Name matches "^(${names.map((name) => name.replace(/[^\w-]/gu, '.')).join('|')})$"`;
+
+/**
+ * Describes the agents of the given nodes, by node name. External nodes are missing. The result is undefined for another
+ * datacenter, because an agent knows only its own gossip pool.
+ */
+export function useAgents(nodes: string[]) {
+  const local = route.value.dc === settings.Datacenter;
+  const members = useQuery<Member[]>(local && nodes.length ? '/v1/agent/members' : null, {
+    params: { releases: true, filter: nameFilter(nodes.toSorted()) },
+    poll: 10_000,
+  });
+  const leader = useQuery<string>(local ? '/v1/status/leader' : null, { poll: 3000 });
+  if (!local) return undefined;
+  const isLeader = (m: Member) => !leader.error && hostPort(m.Addr, Number(m.Tags.port)) === leader.data;
+  const present = members.data?.filter((m) => m.Status !== statusLeft);
+  return new Map(present?.map((m) => [m.Name, { version: version(m), leader: isLeader(m) }]));
+}
