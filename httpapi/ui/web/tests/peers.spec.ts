@@ -92,6 +92,44 @@ test('peer two clusters, browse an imported service and delete the peering', asy
   await expect(rows).toHaveText([/billing1\scritical/]);
   await auditNarrow(page, 'peer');
 
+  const app = { Node: 'app-1', Address: '192.0.2.1' };
+  const Upstreams = ['billing', 'billing', 'ledger'].map((DestinationName, i) => ({
+    DestinationName,
+    DestinationPeer: 'west',
+    LocalBindPort: 9000 + i,
+  }));
+  await east.api('PUT', '/v1/catalog/register', { ...app, Service: { Service: 'shop' } });
+  const registerProxy = () =>
+    east.api('PUT', '/v1/catalog/register', {
+      ...app,
+      Service: { Service: 'shop-proxy', Kind: 'connect-proxy', Port: 81, Proxy: { DestinationServiceName: 'shop', Upstreams } },
+    });
+  await registerProxy();
+  const intend = (Name: string, ...sources: [string, string][]) =>
+    east.api('PUT', '/v1/config', {
+      Kind: 'service-intentions',
+      Name,
+      Sources: sources.map(([Name, Action]) => ({ Name, Peer: 'west', Action })),
+    });
+  await intend('shop', ['web', 'allow'], ['*', 'deny']);
+  await intend('*', ['web', 'deny'], ['batch', 'allow']);
+  const edges = (name: string) => page.getByRole('list', { name }).getByRole('listitem');
+  await open(`${east.url}/ui/dc1/services/shop/topology`);
+  await expect(edges('Upstreams')).toHaveText([/^billing Peer west1\scritical/, /^ledger Peer westNo imported instance/]);
+  await expect(edges('Downstreams')).toHaveText([/^All services.*Denied/, /^batch Peer west.*Denied/, /^web Peer west.*Allowed/]);
+  Upstreams.push({ DestinationName: 'billing', DestinationPeer: 'north', LocalBindPort: 9100 });
+  await registerProxy();
+  await expect(edges('Upstreams')).toHaveText([/^billing Peer west1\scritical/, /^billing Peer northNo imported/, /^ledger/]);
+  await audit(page, 'topology-peers');
+  await auditNarrow(page, 'topology-peers');
+  await follow('Edit intention from web in peer west to shop');
+  await expect(page.getByRole('heading', { name: 'web in peer west → shop' })).toBeVisible();
+  const rules = 'service_prefix "" { policy = "read" intentions = "deny" } node_prefix "" { policy = "read" }';
+  await open(`${east.url}/ui/dc1/services/shop/topology`, await east.tokenWith(rules));
+  await expect(page.getByText('Callers in peers may be missing: your token lacks intention:read.')).toBeVisible();
+  await expect(edges('Upstreams')).toHaveCount(3);
+
+  await open(`${east.url}/ui/dc1/peers/west`);
   await press('Delete');
   await dialog.getByRole('button', { name: 'Delete' }).click();
   await expect(page.getByText('No peers')).toBeVisible();

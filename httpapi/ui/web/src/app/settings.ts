@@ -7,6 +7,8 @@ interface Settings {
   Domain: string;
   ACLs: boolean;
   BackupService: string;
+  /** The agent reads measured traffic from Prometheus. */
+  ServiceMetrics?: boolean;
   DashboardURLTemplates: Record<string, string> | null;
 }
 

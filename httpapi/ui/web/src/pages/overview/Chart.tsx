@@ -1,4 +1,5 @@
 import { useEffect, useState } from 'preact/hooks';
+import { Sparkline } from '../../components/Sparkline';
 
 interface Point {
   time: number;
@@ -29,22 +30,16 @@ export function Chart({ response, value, rate, format }: Props) {
     setSamples((last) => [...last.filter((point) => time - point.time < windowSeconds), { time, value }]);
   }, [response, value]);
   const points = rate ? rates(samples) : samples;
-  const [first, last] = [points[0], points.at(-1)];
-  if (!first || !last) return <p class="muted">Measuring…</p>;
+  const last = points.at(-1);
+  if (!last) return <p class="muted">Measuring…</p>;
   const peak = Math.max(...points.map((point) => point.value));
-  const x = (point: Point) => (100 * (point.time - first.time)) / (last.time - first.time || 1);
-  const y = (point: Point) => 29 - (27 * point.value) / (peak || 1);
-  const line = `M${points.map((point) => `${x(point)} ${y(point)}`).join('L')}H100`;
   return (
     <>
       <p class="row spread">
         <strong>{format(last.value)}</strong>
         <small>peak {format(peak)}</small>
       </p>
-      <svg class="sparkline" viewBox="0 0 100 30" preserveAspectRatio="none" aria-hidden="true">
-        <path d={`${line}V30H0z`} stroke="none" />
-        <path d={line} fill="none" vector-effect="non-scaling-stroke" />
-      </svg>
+      <Sparkline points={points} />
     </>
   );
 }

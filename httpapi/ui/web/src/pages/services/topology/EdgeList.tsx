@@ -1,25 +1,29 @@
-import { href } from '../../../app/router';
 import { IfAllowed } from '../../../auth/IfAllowed';
 import { summaryCounts } from '../../../catalog/health';
 import { kindTitles } from '../../../catalog/names';
 import { StatusCounts } from '../../../catalog/Status';
 import { Badge } from '../../../components/Badge';
 import { count } from '../../../components/format';
-import { intentionLink, isVirtual, verdict, type Direction, type Edge } from './edges';
+import { serviceTitle, sourceTitle } from '../../intentions/intentions';
+import { edgeHref, edgeKey, intentionLink, location, verdict, type Direction, type Edge } from './edges';
+import { EdgeTraffic, type Traffic } from './Traffic';
 
 const sourceTitles: Record<string, string> = {
   'specific-intention': 'Inferred from an intention',
   'wildcard-intention': 'Inferred from a wildcard intention',
   'default-allow': 'Inferred from the default policy',
+  'routing-config': 'Intentions apply to its routing targets',
+  'peer-intention': 'Named by an intention',
+  metrics: 'Known only from its traffic',
 };
 
-function describe(edge: Edge) {
-  if (isVirtual(edge)) return 'Intentions apply to its routing targets';
-  const manager = edge.Intention.ExternalSource;
+function describe({ summary, notImported, Source, Intention }: Edge) {
+  const manager = Intention?.ExternalSource;
   return [
-    count(edge.InstanceCount, 'instance'),
-    kindTitles[edge.Kind ?? ''],
-    sourceTitles[edge.Source],
+    summary && count(summary.InstanceCount, 'instance'),
+    notImported && 'No imported instance is visible',
+    kindTitles[summary?.Kind ?? ''],
+    sourceTitles[Source],
     manager && `Intention managed by ${manager}`,
   ]
     .filter(Boolean)
@@ -29,26 +33,40 @@ function describe(edge: Edge) {
 interface Side {
   service: string;
   direction: Direction;
+  /** By edgeKey. Undefined if no metrics are loaded. */
+  traffic?: Map<string, Traffic>;
 }
 
-function EdgeCard({ service, direction, edge }: Side & { edge: Edge }) {
+function EdgeCard({ service, direction, traffic, edge }: Side & { edge: Edge }) {
   const { tone, title } = verdict(edge);
-  const [source, destination] = direction === 'upstreams' ? [service, edge.Name] : [edge.Name, service];
-  const link = intentionLink(source, destination, edge.Intention);
+  const link = intentionLink(service, direction, edge);
   return (
     <li class={`card ${tone}`}>
       <div class="row spread">
-        <a href={href('services', edge.Name, isVirtual(edge) ? 'routing' : 'topology')}>
-          <strong>{edge.Name}</strong>
-        </a>
-        {!isVirtual(edge) && <StatusCounts counts={summaryCounts(edge)} unit="check" />}
+        <span>
+          <a href={edgeHref(edge)}>
+            <strong>{serviceTitle(edge.Name)}</strong>
+          </a>
+          {location(edge) && (
+            <>
+              {' '}
+              <Badge tone="info">{location(edge)}</Badge>
+            </>
+          )}
+        </span>
+        {edge.summary && <StatusCounts counts={summaryCounts(edge.summary)} unit="check" />}
       </div>
       <small>{describe(edge)}</small>
+      {traffic && <EdgeTraffic traffic={traffic.get(edgeKey(edge))} />}
       <div class="row spread">
         <Badge tone={tone}>{title}</Badge>
-        {!isVirtual(edge) && (
-          <IfAllowed to={[['intention', 'write', destination]]}>
-            <a class="button small" href={link.href} aria-label={`${link.title} from ${source} to ${destination}`}>
+        {link && (
+          <IfAllowed to={[['intention', 'write', link.intention.DestinationName]]}>
+            <a
+              class="button small"
+              href={link.href}
+              aria-label={`${link.title} from ${sourceTitle(link.intention)} to ${serviceTitle(link.intention.DestinationName)}`}
+            >
               {link.title}
             </a>
           </IfAllowed>
@@ -72,13 +90,13 @@ export function EdgeList({ edges, empty, ...side }: Side & { edges: Edge[]; empt
           <>
             <ul aria-label={title}>
               {edges.map((edge) => (
-                <EdgeCard key={edge.Name} edge={edge} {...side} />
+                <EdgeCard key={edgeKey(edge)} edge={edge} {...side} />
               ))}
             </ul>
             <svg viewBox={`0 0 1 ${edges.length}`} preserveAspectRatio="none" aria-hidden="true">
               {edges.map((edge, i) => (
                 <path
-                  key={edge.Name}
+                  key={edgeKey(edge)}
                   class={verdict(edge).tone}
                   d={`M0 ${i + 0.5}h.1C.5 ${i + 0.5} .5 ${middle} .9 ${middle}H1`}
                 />
