@@ -225,7 +225,11 @@ func (s *meshSearch) selectedCalls(ctx context.Context, registered []meshCall, t
 	case len(registered) > 0:
 		return registered
 	case transparent == nil:
-		s.note("no sidecar of %s has the upstream %q. Add it to proxy.upstreams in the registration", s.caller, s.only.service)
+		name := fmt.Sprintf("%q", s.only.service)
+		if s.only.peer != "" {
+			name += fmt.Sprintf(" of peer %q", s.only.peer)
+		}
+		s.note("no sidecar of %s has the upstream %s. Add it to proxy.upstreams in the registration", s.caller, name)
 		return nil
 	case s.only.peer == "": // the proxy learns of a name only if intentions allow it, wherever its routes lead
 		if denial, _ := s.intention(ctx, s.only.service, s.home); denial != "" {

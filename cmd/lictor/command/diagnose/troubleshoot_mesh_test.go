@@ -23,7 +23,7 @@ const (
 
 // diagnoseMesh follows the upstreams of web in a mesh that is healthy, except for the given responses. Their keys are paths
 // without /v1/, and may end in ?filter or @DATACENTER.
-func diagnoseMesh(t *testing.T, responses map[string]string, only string) (out string, requests int64) {
+func diagnoseMesh(t *testing.T, responses map[string]string, only peerTarget) (out string, requests int64) {
 	t.Helper()
 	var count atomic.Int64
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -56,7 +56,7 @@ func diagnoseMesh(t *testing.T, responses map[string]string, only string) (out s
 	}
 	var text strings.Builder
 	d := &diagnosis{console: &cli.Console{Out: &text, Err: &text}, client: client}
-	d.mesh(t.Context(), "web", "dc1", peerTarget{service: only})
+	d.mesh(t.Context(), "web", "dc1", only)
 	if d.result() != nil {
 		t.Errorf("the exit code changed:\n%s", &text)
 	}
@@ -108,6 +108,7 @@ func TestMeshUpstreams(t *testing.T) {
 		"no sidecar":         {responses{db: "[]", "health/service/db": "[{}]"}, 1, "has no sidecar", ""},
 		"default deny":       {responses{check: denied}, 1, "no intention allows web to call db", ""},
 		"deny":               {responses{check: denied, match: intention + `"Action":"deny"}]}`}, 1, "the intention * => db denies", ""},
+		"not replicated":     {responses{check: denied, match: intention + `"Action":"allow"}]}`}, 1, "* => db allows the calls, but", ""},
 		"permissions":        {responses{check: denied, match: intention + `"Permissions":[{}]}]}`}, 1, "* => db depends on the request", ""},
 		"JWT":                {responses{match: intention + `"Action":"allow","JWT":{}}]}`}, 1, "needs a valid JWT", ""},
 		"hidden intentions":  {responses{check: denied, match: forbiddenResponse}, 1, "needs intention:read", ""},
@@ -127,8 +128,27 @@ func TestMeshUpstreams(t *testing.T) {
 			topology: `{"Upstreams":[{"Name":"consul","Intention":{"Allowed":true}},{"Name":"db","Intention":{"Allowed":true}}]}`}, 0, `upstream "db": 1 of 1`, ""},
 	} {
 		c.responses[web] = cmp.Or(c.responses[web], sidecarResponse(`"Upstreams":[{"DestinationName":"db"},{"DestinationName":"x","CentrallyConfigured":true}]`))
-		if out, _ := diagnoseMesh(t, c.responses, c.only); !strings.Contains(out, c.want) || strings.Count(out, "note   ") != c.notes {
+		if out, _ := diagnoseMesh(t, c.responses, peerTarget{service: c.only}); !strings.Contains(out, c.want) || strings.Count(out, "note   ") != c.notes {
 			t.Errorf("%s: want %d notes and %q, got:\n%s", name, c.notes, c.want, out)
+		}
+	}
+}
+
+func TestUpstreamPeerSelectsImport(t *testing.T) {
+	explicit := sidecarResponse(`"Upstreams":[{"DestinationName":"db"},{"DestinationName":"db","DestinationPeer":"east"},` +
+		`{"DestinationName":"db","DestinationPeer":"west"}]`)
+	const imported = `service "db" of peer "west" is exported and healthy`
+	for name, c := range map[string]struct{ sidecar, peer, want string }{
+		"explicit":     {explicit, "west", imported},
+		"upper case":   {explicit, "West", imported},
+		"transparent":  {sidecarResponse(`"Mode":"transparent"`), "west", imported},
+		"no peering":   {sidecarResponse(`"Mode":"transparent"`), "north", `service "db" of peer "north" is unreachable: there is no such peering`},
+		"another peer": {explicit, "north", `no sidecar of web has the upstream "db" of peer "north"`},
+	} {
+		responses := map[string]string{"health/connect/web": c.sidecar, "peerings": `[{"Name":"west","State":"ACTIVE","Mesh":true,"PeerMesh":true}]`}
+		out, _ := diagnoseMesh(t, responses, peerTarget{c.peer, "db"})
+		if !strings.Contains(out, c.want) || strings.Contains(out, "east") || strings.Contains(out, `upstream "db":`) {
+			t.Errorf("%s: want %q and no other upstream, got:\n%s", name, c.want, out)
 		}
 	}
 }
@@ -146,7 +166,7 @@ func TestThousandUpstreams(t *testing.T) {
 	}
 	for _, allowed := range []bool{true, false} {
 		responses["connect/intentions/check"] = fmt.Sprintf(`{"Allowed":%t}`, allowed)
-		out, requests := diagnoseMesh(t, responses, "")
+		out, requests := diagnoseMesh(t, responses, peerTarget{})
 		if requests > 5*maxMeshReads || strings.Count(out, "\n") > 2*maxMeshLines || !strings.Contains(out, "not all upstreams") {
 			t.Errorf("%d requests gave:\n%s", requests, out)
 		}

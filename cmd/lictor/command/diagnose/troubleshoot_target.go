@@ -351,6 +351,9 @@ func (s *meshSearch) intention(ctx context.Context, service, datacenter string) 
 		return "", ""
 	case s.intentions.err != nil:
 		return fmt.Sprintf("intentions deny %s, or depend on the request. To tell which, the token needs intention:read on %[1]s: %s", s.caller, s.intentions.err), ""
+	case match.Action == "allow":
+		return fmt.Sprintf("the intention %s allows the calls, but datacenter %s denies them. "+
+			"If that lasts, search the servers' logs for \"failed to replicate\"", name, datacenter), ""
 	case match.Action != "":
 		return fmt.Sprintf("the intention %s denies the calls. %s", name, allow), ""
 	}
