@@ -25,7 +25,9 @@ func (c *Config) Sanitized() map[string]any {
 		flatten(reflect.ValueOf(*from), prefix, out)
 	}
 	out["DNSAddrs"] = debugDNSAddrs(c.Network.Endpoints.DNS)
-	out["UIConfig"] = debugStruct(reflect.ValueOf(c.UI))
+	ui := c.UI
+	ui.Proxy.BaseURL = checkrule.RedactURL(ui.Proxy.BaseURL)
+	out["UIConfig"] = debugStruct(reflect.ValueOf(ui))
 	out["Telemetry"] = debugStruct(reflect.ValueOf(c.Telemetry))
 	out["TLS"] = debugStruct(reflect.ValueOf(c.TLS))
 	out["RaftLogStoreConfig"] = debugStruct(reflect.ValueOf(c.Raft.LogStore))

@@ -249,6 +249,7 @@ func TestNoEffect(t *testing.T) {
 func TestSanitized(t *testing.T) {
 	shown := mustLoad(t, Options{Dev: true, Fragments: []string{
 		`encrypt = "AAAAAAAAAAAAAAAAAAAAAA==" acl { tokens { agent = "s" } } service { name = "a" token = "s" check { http = "http://u:s@h/" interval = "1s" header { Authorization = ["Bearer s"] Accept = ["s", "s"] } body = "s" token = "s" } connect { sidecar_service { token = "s" } } }`,
+		`ui_config { metrics_proxy { base_url = "http://u:s@h/" add_headers = [{ name = "Authorization", value = "s" }] } }`,
 	}}).Config.Sanitized()
 	want := map[string]any{
 		"ServerMode": true, "Datacenter": "dc1", "NodeName": "host1", "LeaveOnTerm": false, "ACLsEnabled": false,
@@ -259,7 +260,7 @@ func TestSanitized(t *testing.T) {
 		checkEqual(t, name, shown[name], value)
 	}
 	if text := regexp.MustCompile(`\bs\b`).FindString(render(shown)); text != "" {
-		t.Errorf("a secret is shown: %s", render(shown["Services"]))
+		t.Errorf("a secret is shown: %s", render(shown["Services"])+render(shown["UIConfig"]))
 	}
 }
 
