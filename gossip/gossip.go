@@ -79,6 +79,9 @@ type Config struct {
 	// TLS connects to members that use OverTLS, and may be nil otherwise. OverTLS requires it, ignores BindAddr and BindPort, and
 	// expects the server RPC port in AdvertisePort.
 	TLS *TLSTransport
+	// Gateways reaches other datacenters through mesh gateways. It is for the WAN pool, and may be nil. Such connections arrive at
+	// TLS.Listener.
+	Gateways *GatewayTransport
 	// AllowedCIDRs restricts members to these networks. Empty allows all.
 	AllowedCIDRs []netip.Prefix
 
