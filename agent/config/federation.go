@@ -41,3 +41,28 @@ func (f *Federate) check(r *report, c *Config) {
 		r.reject("auto_config.authorization.enabled", "needs acl.enable_token_replication in a secondary datacenter")
 	}
 }
+
+// WantsGatewayFederation reports whether connect.enable_mesh_gateway_wan_federation is set on a server that can use it.
+// The key takes effect only once the datacenter uses the server feature.
+func (c *Config) WantsGatewayFederation() bool {
+	return c.Mesh.Connect.WANGateways && c.gatewayFederationObstacle() == ""
+}
+
+// gatewayFederationObstacle returns why this agent cannot federate through mesh gateways, or "".
+func (c *Config) gatewayFederationObstacle() string {
+	switch {
+	case !c.Server.Server:
+		return "only servers federate"
+	case c.Enrollment.Enabled:
+		return "enrolled servers cannot federate through mesh gateways"
+	case !c.Mesh.Connect.Enabled:
+		return "connect.enabled is false"
+	case c.Network.Ports.SerfWAN < 0:
+		return "ports.serf_wan is disabled"
+	case len(c.Federate.RetryJoin) > 0:
+		return "retry_join_wan is set, so the servers connect directly"
+	case !c.TLS.InternalRPC.hasCA() || c.TLS.InternalRPC.CertFile == "":
+		return "it needs tls.internal_rpc.ca_file or ca_path, cert_file and key_file"
+	}
+	return ""
+}

@@ -8,6 +8,7 @@ import (
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
 	"lictor/internal/enrollment"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
@@ -78,7 +79,7 @@ func releases() raftstore.Releases {
 		{Version: "0.7.2"},
 		{Version: "0.8.0"},
 		{Version: "0.9.0", Explicit: []raftstore.Feature{{Name: peering.MeshFeature, Title: "mesh traffic between peers"}}},
-		{Version: "0.10.0"},
+		{Version: "0.10.0", Explicit: []raftstore.Feature{{Name: federationstate.Feature, Title: "WAN federation through mesh gateways"}}},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lictor/agent/autoconfig"
@@ -61,6 +62,8 @@ type Server struct {
 	lockDelays   session.Delays
 	directory    *directory
 	Departure    *Departure // nil until Raft has started
+
+	openState atomic.Pointer[state.DB] // nil until Raft has started; for callers that run before Open returns
 }
 
 // ResolveFunc returns the authorizer for a token.
@@ -159,6 +162,7 @@ func (s *Server) Open() error {
 	if s.Raft, err = raftstore.Open(conf); err != nil {
 		return err
 	}
+	s.openState.Store(s.Raft.DB())
 	s.count, s.Departure = newCallCounts(s.Raft, s.Metrics), &Departure{s.Raft, s.Router, s.Settings, s.Log}
 	s.resolvers = s.NewResolver(s.Raft)
 	s.gate = &restoreGate{node: s.Raft, enabled: s.Settings.NeedsRestore(), ungated: s.resolvers.Resolve}

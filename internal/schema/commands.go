@@ -8,6 +8,7 @@ import (
 	"lictor/catalog/timeline"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/enrollment"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
@@ -103,6 +104,7 @@ var commands = []raftstore.Command{
 	command[ca.RemoveRoots](104, "ca"),
 	command[peering.SetRoute](111, "peering"),
 	command[enrollment.Change](105, "enrollment"),
+	command[federationstate.Change](112, "federation_state"),
 }
 
 func command[T any, P interface {

@@ -13,6 +13,7 @@ import (
 	"lictor/catalog/timeline"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/enrollment"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
@@ -72,5 +73,6 @@ func Tables() []state.AnyTable {
 		[]state.AnyTable{raftstore.RequiredReleases},
 		enrollment.Tables(),
 		peering.MeshTables(),
+		[]state.AnyTable{federationstate.Table},
 	)
 }
