@@ -13,6 +13,7 @@ import (
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/enrollment"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
@@ -54,6 +55,7 @@ type services struct {
 	chain         discoverychain.Service
 	event         *userevent.Service
 	gossip        *gossip.Service
+	stateQueries  federationstate.Queries
 	kv            *kv.Service
 	kvSearch      *kv.Searcher
 	destructive   *destructiveLog
@@ -261,6 +263,9 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, coordinate.NodesQuery, s.coordinate.Nodes)
 	view.Handle(v, coordinate.NodeQuery, s.coordinate.Node)
 	view.Handle(v, enrollment.RootsQuery, enrollment.ReadRoots)
+	view.Handle(v, federationstate.ListQuery, s.stateQueries.List)
+	view.Handle(v, federationstate.GatewaysQuery, s.stateQueries.Gateways)
+	view.Handle(v, federationstate.RoutesQuery, s.stateQueries.Routes)
 	view.HandleLookup(v, kv.GetQuery, s.kv.Get)
 	view.HandleList(v, kv.ListQuery, s.kv.List())
 	view.Handle(v, kv.KeysQuery, s.kv.Keys)

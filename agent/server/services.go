@@ -84,6 +84,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		coordinate:    s.newCoordinates(node),
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
 		gossip:        keyring,
+		stateQueries:  s.newFederationQueries(),
 		enrollment:    hosts,
 		federator:     enrollment.Federator{Service: hosts},
 		kv:            &kv.Service{Log: node, Expiry: keys},

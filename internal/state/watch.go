@@ -22,6 +22,13 @@ func (tx *Tx) watchTrigger(t *trigger) {
 	}
 }
 
+// WatchChannel makes the WatchSet of tx fire when changed is closed. Call it if the result depends on data outside the state.
+func (tx *Tx) WatchChannel(changed <-chan struct{}) {
+	if tx.watch != nil {
+		tx.watch.channels.add(changed)
+	}
+}
+
 // Fired reports whether any watched data has changed, or the set has Lapsed. It does not wait for a change.
 func (w *WatchSet) Fired() bool {
 	if w.keys != nil && w.keys.poll() {
