@@ -61,6 +61,7 @@ func (a *Agent) openMode() error {
 	})
 	a.onStop(s.Stop)
 	a.server, a.route, a.caller, a.snapshots = s, s.Router, s, s
+	a.transport.server.Store(s)
 	err := extendingStartTimeout(s.Open)
 	a.views = s.Views
 	return err

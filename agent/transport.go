@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"lictor/agent/config"
@@ -27,6 +28,8 @@ type transport struct {
 	dialer  socket.Dialer
 	certs   *tlsconfig.Store
 	mux     *rpc.Mux // nil on client agents
+
+	server atomic.Pointer[server.Server] // nil on client agents, and until openMode has created it
 }
 
 // certsConfig extracts the TLS settings.
@@ -127,6 +130,12 @@ func (tr *transport) logCertProblems() {
 			tr.Log.Error("certificate is not valid for a server; other servers will reject it", "key", "tls.internal_rpc.cert_file", "error", err)
 		}
 	}
+	if tr.Cfg.WantsGatewayFederation() {
+		if missing := tr.certs.MissingGatewayNames(tr.Cfg.Node.Name); len(missing) > 0 {
+			tr.Log.Warn("certificate lacks a name for WAN federation through mesh gateways; Consul servers need both server.<datacenter>.<domain> "+
+				"and that name after the node's: create one with lictor tls cert create -server -node", "key", "tls.internal_rpc.cert_file", "missing", missing)
+		}
+	}
 	now := time.Now()
 	for _, l := range tr.certs.Leaves() {
 		c := l.Certificate
@@ -175,7 +184,24 @@ func (tr *transport) rpcSecurity() rpc.Security {
 	if tr.Cfg.SignsAgentCerts() || tr.Cfg.Enrollment.Enabled {
 		s.Unauthenticated = tr.certs.IncomingUnauthenticated()
 	}
+	if tr.Cfg.WantsGatewayFederation() {
+		s.Gateway, s.GatewayPeer = tr.incomingGateway, tr.certs.VerifyGatewayPeer
+	}
 	return s
+}
+
+// gatewayFederation reports whether WAN federation through mesh gateways is in effect. It is safe to call at any time.
+func (tr *transport) gatewayFederation() bool {
+	s := tr.server.Load()
+	return s != nil && s.GatewayFederation()
+}
+
+// incomingGateway implements rpc.Security.Gateway.
+func (tr *transport) incomingGateway() *tls.Config {
+	if !tr.gatewayFederation() {
+		return nil
+	}
+	return tr.certs.IncomingGateway()
 }
 
 // tlsRequirements records which RPC connections require TLS.

@@ -123,6 +123,8 @@ func checkCertificate(r *request) error {
 		return nil
 	case r.peer.Unauthenticated && !r.traits.Unauthenticated:
 		return errNoCertificate
+	case r.peer.Gateway && r.traits.Unauthenticated && r.kind != kindConsul: // Consul's transport decides for its methods
+		return rpc.ErrThroughGateway
 	case r.traits.ServersOnly && !r.peer.Server:
 		return ErrNotServer
 	}

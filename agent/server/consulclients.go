@@ -8,6 +8,7 @@ import (
 
 	"lictor/gossip"
 	"lictor/internal/foundation/consulversion"
+	"lictor/internal/rpc"
 )
 
 // oldestClientTTL limits how often consulClients reads the whole member list.
@@ -25,6 +26,9 @@ type consulClients struct {
 // versionAt implements consulwire.Adapter.ClientVersion. A caller that does not connect from its advertised address, as behind
 // NAT, counts as the oldest client.
 func (c *consulClients) versionAt(source string) consulversion.Version {
+	if rpc.IsGatewayPeer(source) {
+		return consulversion.Version{}
+	}
 	if addr, err := netip.ParseAddr(source); err == nil {
 		if v := oldestConsulClient(c.lan.MembersAt(addr.Unmap())); !v.IsZero() {
 			return v

@@ -62,7 +62,7 @@ func OpenConsul(ctx context.Context, conn net.Conn, c *tls.Config, protocol byte
 
 // isConsul reports whether a connection uses Consul's protocol. Where both protocols use the first byte, the second decides.
 func isConsul(first byte, conn *peekedConn) (bool, error) {
-	const tlsHandshake, yamuxVersion = 0x16, 0
+	const yamuxVersion = 0
 	if first != consulTLS && first != consulYamux && first != consulSnapshot {
 		return first == consulBootstrap || first == consulGRPC, nil
 	}

@@ -16,7 +16,7 @@ import (
 // Limits restricts the resources that unauthenticated clients can hold in a Mux. Zero values select the defaults.
 type Limits struct {
 	Handshake            time.Duration // timeout for the preamble, including the TLS handshake; default 5 s
-	MaxConnsPerClient    int           // RPC and transfer connections per host; 0 means no limit
+	MaxConnsPerClient    int           // RPC and transfer connections per host, or per certificate through mesh gateways; 0 means no limit
 	MaxPendingHandshakes int           // connections per host without a complete preamble, beyond which the oldest is closed; default 256
 	Security             Security
 }
@@ -41,6 +41,8 @@ type Mux struct {
 	running    sync.WaitGroup
 	closed     chan struct{}
 	once       sync.Once
+
+	gatewayRefusals *ratelimit.Throttle
 }
 
 // NewMux returns a Mux that owns l and accepts connections for the given node ID. Register all protocols, then call Serve.
@@ -52,6 +54,7 @@ func NewMux(l net.Listener, id string, log *slog.Logger, limits Limits) *Mux {
 	return &Mux{
 		listener: l, id: id, log: log, limits: limits, listeners: map[byte]*protocolListener{}, pending: pendingConns{limit: limits.MaxPendingHandshakes},
 		clients: socket.NewConnCounter(limits.MaxConnsPerClient), warnings: ratelimit.NewThrottle(time.Second), closed: make(chan struct{}),
+		gatewayRefusals: ratelimit.NewThrottle(time.Minute),
 	}
 }
 
@@ -111,15 +114,10 @@ func (m *Mux) route(conn net.Conn) {
 		return
 	}
 	conn.SetDeadline(time.Now().Add(m.limits.Handshake))
-	a, err := m.negotiate(ctx, conn)
+	a, err := m.negotiate(ctx, pending)
 	m.untrack(pending)
 	if err != nil {
-		_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
-		if unverified || errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul) {
-			m.warnRefused(conn.RemoteAddr(), err)
-		} else {
-			m.log.Debug("failed to read RPC connection preamble", "from", conn.RemoteAddr(), "error", err)
-		}
+		m.logRefusal(conn.RemoteAddr(), err)
 		conn.Close()
 		return
 	}
@@ -146,6 +144,19 @@ func (m *Mux) route(conn net.Conn) {
 }
 
 var errTooManyConns = errors.New("client exceeds limits.rpc_max_conns_per_client")
+
+// logRefusal logs an error of negotiate.
+func (m *Mux) logRefusal(from net.Addr, err error) {
+	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case errors.Is(err, errGateway):
+		m.logGatewayRefusal(from, err)
+	case unverified || errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul):
+		m.warnRefused(from, err)
+	default:
+		m.log.Debug("failed to read RPC connection preamble", "from", from, "error", err)
+	}
+}
 
 // warnRefused logs a refused connection, at most once a second.
 func (m *Mux) warnRefused(from net.Addr, reason error) {

@@ -24,11 +24,16 @@ type Security struct {
 	Server func(*tls.ConnectionState) error
 	// Gossip returns an error unless the TLS peer may gossip on this port. Nil refuses every peer.
 	Gossip func(*tls.ConnectionState) error
+	// Gateway is called for each connection that starts with a ClientHello, as those through mesh gateways do. It returns the
+	// certificate and the client CAs, without GetConfigForClient. Nil, or a nil result, refuses the connection.
+	Gateway func() *tls.Config
+	// GatewayPeer returns the datacenter of such a connection's peer, or an error unless it is a server. Gateway requires it.
+	GatewayPeer func(*tls.ConnectionState) (datacenter string, err error)
 }
 
 // A Peer describes the remote end of an accepted connection.
 type Peer struct {
-	Address string // host, without the port
+	Address string // host, without the port; with Gateway, a name for the certificate
 	// ClientName is the node name that a client agent reports, for statistics. It is "" for servers, Consul agents and releases up to 0.2.0.
 	ClientName string
 	// Server is set if the peer proved to be a server, or if no proof is required.
@@ -37,6 +42,8 @@ type Peer struct {
 	Unauthenticated bool
 	// Encrypted is set if the connection uses TLS.
 	Encrypted bool
+	// Gateway is set if the peer is a server of any datacenter that connected through mesh gateways. Server is then never set.
+	Gateway bool
 }
 
 var (
@@ -54,11 +61,17 @@ type acceptedConn struct {
 }
 
 // negotiate reads the preamble, performs the TLS handshake if requested, and applies the TLS policy. The caller sets the deadline.
-func (m *Mux) negotiate(ctx context.Context, conn net.Conn) (*acceptedConn, error) {
-	s := &m.limits.Security
+func (m *Mux) negotiate(ctx context.Context, pending *cancelingConn) (*acceptedConn, error) {
+	s, conn := &m.limits.Security, pending.Conn
 	first, err := readProtocol(conn)
 	if err != nil {
 		return nil, err
+	}
+	if first == tlsHandshake && s.Gateway != nil {
+		if c := s.Gateway(); c != nil {
+			m.untrack(pending)
+			return m.negotiateGateway(ctx, pending, c)
+		}
 	}
 	peeked := &peekedConn{Conn: conn}
 	if consul, err := isConsul(first, peeked); err != nil {

@@ -168,6 +168,9 @@ func (c *connection) execute(ctx context.Context, h header, args []byte) (encode
 	if c.peer.Unauthenticated && !bootstrapMethods[name] {
 		return nil, nil, errNoCertificate
 	}
+	if c.peer.Gateway && bootstrapMethods[name] {
+		return nil, nil, rpc.ErrThroughGateway
+	}
 	method, ok := c.Methods[name]
 	if !ok {
 		return nil, nil, rpc.Errorf(rpc.NotImplemented, "rpc: can't find method %.100s: Lictor does not support it", name)
