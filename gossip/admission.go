@@ -61,9 +61,11 @@ func (p peer) conflictsWith(q peer) bool {
 // memberlist calls NotifyAlive with its locks held, so admission cannot query memberlist and keeps its own member table, which the
 // event pump updates. NotifyMerge is called without locks and may therefore run hasClone.
 type admission struct {
+	addressing
 	kind        Kind
 	name        string
 	transport   Transport // this agent's setting
+	rpcPort     uint16    // of this agent
 	log         *slog.Logger
 	conflictLog *ratelimit.Throttle
 	// moved signals that other members list this agent at another address.
@@ -86,22 +88,24 @@ type admission struct {
 	members  map[string]Member // WAN only: unreaped members by name
 	// otherServers counts the servers in alive, without this agent.
 	otherServers int
-	// routes holds the routes to WAN members, by gossip address.
-	routes atomic.Pointer[map[netip.AddrPort]route]
-	// isolated holds the addresses of live members of another cluster. Nothing is sent to them.
-	isolated atomic.Pointer[map[netip.AddrPort]bool]
+	// routes is nil in a LAN pool.
+	routes atomic.Pointer[routeTable]
+	// isolated holds the endpoints of live members of another cluster. Nothing is sent to them.
+	isolated atomic.Pointer[map[endpoint]bool]
 	failed   failedServers
 	excluded exclusions
 }
 
 func newAdmission(cfg *Config, log *slog.Logger) *admission {
+	addresses := addressing{datacenter: cfg.Tags.Datacenter, gateways: cfg.Gateways}
 	a := &admission{
+		addressing: addresses, rpcPort: uint16(cfg.Tags.Ports.Server),
 		kind: cfg.Kind, name: cfg.memberName(), transport: cfg.Transport, log: log, tags: cfg.Tags,
 		moved: make(chan struct{}, 1), refusesDatacenter: cfg.RefusesDatacenter,
 		alive: map[string]peer{}, nameByID: map[string]string{}, conflictLog: ratelimit.NewThrottle(conflictLogInterval),
 		members:  map[string]Member{},
 		failed:   failedServers{byName: map[string]peer{}},
-		excluded: exclusions{changed: make(chan struct{}, 1)},
+		excluded: exclusions{addressing: addresses, changed: make(chan struct{}, 1)},
 	}
 	a.updateClusters()
 	return a
@@ -211,7 +215,7 @@ func (a *admission) checkMerge(nodes []*memberlist.Node) (self, clone peer, err 
 		if n.Name == a.name && claim.addr != a.self.addr && claim.id == a.self.id && claim.id != "" {
 			clone = claim
 		}
-		if n.Name != a.name && claim.id != "" && claim.id == a.self.id && claim.addr != a.self.addr {
+		if n.Name != a.name && claim.id != "" && claim.id == a.self.id && a.keyOf(n.Name, claim.addr) != a.keyOf(a.name, a.self.addr) {
 			return a.self, clone, fmt.Errorf("node id of %q at %s is already used by live member %q at %s", a.name, a.self, n.Name, claim.addr)
 		}
 	}
@@ -283,7 +287,7 @@ func (a *admission) admitTags(tags Tags) error {
 // checkID rejects a live member's node ID under a second name, unless the same address shows that the member was renamed.
 func (a *admission) checkID(name string, claim peer) error {
 	holder, ok := a.nameByID[claim.id]
-	if claim.id == "" || !ok || holder == name || a.alive[holder].addr == claim.addr {
+	if claim.id == "" || !ok || holder == name || a.keyOf(holder, a.alive[holder].addr) == a.keyOf(name, claim.addr) {
 		return nil
 	}
 	return fmt.Errorf("node id of %q at %s is already used by live member %q at %s", name, claim, holder, a.alive[holder].addr)

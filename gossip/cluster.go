@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"maps"
-	"net/netip"
 	"slices"
 )
 
@@ -56,14 +55,16 @@ func (a *admission) updateClusters() {
 	} else {
 		a.clusters = a.wanClusters()
 	}
-	var isolated map[netip.AddrPort]bool
+	var isolated map[endpoint]bool
 	for name, p := range a.alive {
 		if name != a.name && a.isForeign(p.datacenter, p.cluster) {
 			if isolated == nil {
-				isolated = map[netip.AddrPort]bool{}
+				isolated = map[endpoint]bool{}
 			}
-			isolated[p.addr] = true
-			if !a.isIsolated(p.addr) {
+			for _, key := range a.endpointOf(name, p.addr).keys() {
+				isolated[key] = true
+			}
+			if !a.isIsolated(a.keyOf(name, p.addr)) {
 				a.log.Error("isolating member that belongs to another cluster", "name", name, "holder", p.String(),
 					"datacenter", p.datacenter, "cluster", p.cluster, "known_cluster", a.clusterOf(p.datacenter))
 			}
@@ -134,8 +135,8 @@ func (a *admission) isolateIfForeign(name string, claim peer) {
 	a.updateClusters()
 }
 
-// isIsolated reports whether traffic to addr is blocked. It runs for every packet and takes no lock.
-func (a *admission) isIsolated(addr netip.AddrPort) bool {
+// isIsolated reports whether traffic to key is blocked. It runs for every packet and takes no lock.
+func (a *admission) isIsolated(key endpoint) bool {
 	isolated := a.isolated.Load()
-	return isolated != nil && len(*isolated) > 0 && (*isolated)[addr]
+	return isolated != nil && len(*isolated) > 0 && (*isolated)[key]
 }

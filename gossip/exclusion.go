@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"maps"
-	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,12 +23,13 @@ func Fingerprint(name, id string) uint64 {
 // exclusions keeps removed hosts out of a pool. Refusing their alive messages is not enough, because the response to a ping also
 // carries broadcasts, such as a new key. So their addresses get no traffic until another agent claims them.
 type exclusions struct {
-	suspended atomic.Bool                             // this agent is the removed one
-	blocked   atomic.Pointer[map[netip.AddrPort]bool] // the valid addresses in agents
-	changed   chan struct{}                           // makes the event pump send EventsLost
+	addressing
+	suspended atomic.Bool                       // this agent is the removed one
+	blocked   atomic.Pointer[map[endpoint]bool] // the valid endpoints in agents
+	changed   chan struct{}                     // makes the event pump send EventsLost
 
-	mu     sync.Mutex                // guards agents; taken after admission.mu
-	agents map[uint64]netip.AddrPort // by fingerprint; the address is zero if it is unknown or has a new holder
+	mu     sync.Mutex          // guards agents; taken after admission.mu
+	agents map[uint64]endpoint // by fingerprint; the endpoint is zero if it is unknown or has a new holder
 }
 
 // Exclude replaces the fingerprints of the agents that must not be members. One that is alive gets no more traffic, and so fails.
@@ -45,7 +45,7 @@ func (p *Pool) Exclude(fingerprints []uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	before := x.agents
-	x.agents = make(map[uint64]netip.AddrPort, len(fingerprints))
+	x.agents = make(map[uint64]endpoint, len(fingerprints))
 	for _, f := range fingerprints {
 		x.agents[f] = before[f]
 	}
@@ -53,8 +53,8 @@ func (p *Pool) Exclude(fingerprints []uint64) {
 	for _, m := range members {
 		f := Fingerprint(m.Name, m.Meta.ID)
 		_, old := before[f]
-		if _, excluded := x.agents[f]; excluded && !old && !x.hasSuccessorAt(m.AddrPort(), a.alive) {
-			x.agents[f] = m.AddrPort()
+		if _, excluded := x.agents[f]; excluded && !old && !x.hasSuccessorAt(x.keyOf(m.Name, m.AddrPort()), a.alive) {
+			x.agents[f] = x.endpointOf(m.Name, m.AddrPort())
 		}
 	}
 	if !maps.Equal(before, x.agents) {
@@ -68,7 +68,7 @@ func (p *Pool) Readmit(address string) {
 	x := &p.admission.excluded
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	maps.DeleteFunc(x.agents, func(_ uint64, addr netip.AddrPort) bool { return addr.String() == address })
+	maps.DeleteFunc(x.agents, func(_ uint64, at endpoint) bool { return at.addr.String() == address })
 	x.publish()
 }
 
@@ -103,17 +103,18 @@ func (a *admission) failIfExcluded(m Member) Member {
 func (x *exclusions) check(name string, claim peer, alive map[string]peer) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	key := x.keyOf(name, claim.addr)
 	if x.contains(name, claim.id) {
-		if f := Fingerprint(name, claim.id); x.agents[f] != claim.addr && !x.hasSuccessorAt(claim.addr, alive) {
-			x.agents[f] = claim.addr
+		if f := Fingerprint(name, claim.id); x.agents[f].addr != claim.addr && !x.hasSuccessorAt(key, alive) {
+			x.agents[f] = x.endpointOf(name, claim.addr)
 			x.publish()
 		}
 		return errExcluded
 	}
-	if x.blocks(claim.addr) {
-		for f, addr := range x.agents {
-			if addr == claim.addr {
-				x.agents[f] = netip.AddrPort{}
+	if x.blocks(key) {
+		for f, at := range x.agents {
+			if at.matches(key) {
+				x.agents[f] = endpoint{}
 			}
 		}
 		x.publish()
@@ -121,10 +122,10 @@ func (x *exclusions) check(name string, claim peer, alive map[string]peer) error
 	return nil
 }
 
-// blocks reports whether nothing may be sent to addr. It runs for every packet and takes no lock.
-func (x *exclusions) blocks(addr netip.AddrPort) bool {
+// blocks reports whether nothing may be sent to key. It runs for every packet and takes no lock.
+func (x *exclusions) blocks(key endpoint) bool {
 	blocked := x.blocked.Load()
-	return x.suspended.Load() || (blocked != nil && (*blocked)[addr])
+	return x.suspended.Load() || (blocked != nil && (*blocked)[key])
 }
 
 func (x *exclusions) notify() { retry.Wake(x.changed) }
@@ -137,9 +138,9 @@ func (x *exclusions) contains(name, id string) (found bool) {
 	return found
 }
 
-func (x *exclusions) hasSuccessorAt(addr netip.AddrPort, alive map[string]peer) bool {
+func (x *exclusions) hasSuccessorAt(key endpoint, alive map[string]peer) bool {
 	for name, p := range alive {
-		if p.addr == addr && !x.contains(name, p.id) {
+		if x.endpointOf(name, p.addr).matches(key) && !x.contains(name, p.id) {
 			return true
 		}
 	}
@@ -147,10 +148,13 @@ func (x *exclusions) hasSuccessorAt(addr netip.AddrPort, alive map[string]peer) 
 }
 
 func (x *exclusions) publish() {
-	blocked := map[netip.AddrPort]bool{}
-	for _, addr := range x.agents {
-		if addr.IsValid() {
-			blocked[addr] = true
+	blocked := map[endpoint]bool{}
+	for _, at := range x.agents {
+		if !at.addr.IsValid() {
+			continue
+		}
+		for _, key := range at.keys() {
+			blocked[key] = true
 		}
 	}
 	x.blocked.Store(&blocked)

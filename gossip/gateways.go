@@ -4,9 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
-	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/serf/serf"
+
+	"lictor/internal/foundation/retry"
 )
+
+const (
+	// gatewayCheckInterval is the time between checks of which datacenters the gateways serve.
+	gatewayCheckInterval = time.Second
+	// noAddress is a placeholder, because memberlist joins only addresses.
+	noAddress = "0.0.0.0:0"
+)
+
+var errNoGateway = errors.New("gateway federation is not in effect")
 
 // GatewayTransport carries WAN gossip to other datacenters through mesh gateways.
 type GatewayTransport struct {
@@ -14,21 +30,145 @@ type GatewayTransport struct {
 	InEffect func() bool
 	// Serves reports whether a remote datacenter is reached through Dial. The same rules apply.
 	Serves func(datacenter string) bool
-	// Dial opens a connection for packets, or for one stream, to a server of the datacenter. node is its name without the datacenter,
-	// and address is its own RPC address. Both are empty if any server will do, and address also if the server is not a member.
+	// Dial opens a connection for packets, or for one stream, and verifies that the peer is a server of the datacenter. node is the
+	// server's name without the datacenter, and address is its own RPC address. Both are empty if any server will do. For a server
+	// that is not a member yet, address has the local RPC port.
 	Dial func(ctx context.Context, datacenter, node, address string, packets bool) (net.Conn, error)
 }
 
-var errNoGateway = errors.New("the datacenter is not reached through mesh gateways")
+// gatewayConn is implemented by connections that may have passed mesh gateways. Their remote address proves nothing.
+type gatewayConn interface {
+	// ConsulPackets reports whether the connection carries packets in Consul's framing.
+	ConsulPackets() bool
+	// PeerIdentity and PeerDatacenter come from the peer's verified certificate.
+	PeerIdentity() string
+	PeerDatacenter() string
+}
 
-// anyServer stands for the address of whichever server a gateway chooses. It is never dialed.
-func anyServer() netip.AddrPort { return netip.AddrPortFrom(netip.IPv4Unspecified(), 0) }
+func hasConsulPackets(conn net.Conn) bool {
+	if c, ok := conn.(*trackedConn); ok {
+		conn = c.Conn
+	}
+	g, ok := conn.(gatewayConn)
+	return ok && g.ConsulPackets()
+}
 
-// JoinThroughGateways joins any server of a remote datacenter that Config.Gateways serves.
-func (p *Pool) JoinThroughGateways(ctx context.Context, datacenter string) error {
-	if g := p.cfg.Gateways; g == nil || !g.InEffect() || !g.Serves(datacenter) {
+// gatewaySource is the source of packets from a gatewayConn. For this name, memberlist checks only the advertised addresses against
+// AllowedCIDRs, and cannot respond to the gateway's address.
+type gatewaySource struct{}
+
+func (gatewaySource) Network() string { return "pipe" }
+func (gatewaySource) String() string  { return "pipe" }
+
+// JoinThroughGateways is Reconnect with any server of a remote datacenter, whatever GatewayTransport.Serves reports. If the first
+// dial fails, it returns the error of GatewayTransport.Dial.
+func (p *Pool) JoinThroughGateways(ctx context.Context, datacenter string, check func([]Member) error) error {
+	if !p.admission.gatewaysInEffect() {
 		return fmt.Errorf("join datacenter %q: %w", datacenter, errNoGateway)
 	}
-	_, err := p.Join(ctx, []string{"." + datacenter + "/" + anyServer().String()})
-	return err
+	err := p.Reconnect(ctx, []string{anyServerOf(datacenter)}, check)
+	var dial dialError
+	switch {
+	case err == nil:
+		return nil
+	case errors.As(err, &dial):
+		return dial.cause
+	}
+	return gatewayJoinError{datacenter, err}
+}
+
+// anyServerOf returns a join address without a node name. The gateways choose the server.
+func anyServerOf(datacenter string) string { return "." + datacenter + "/" + noAddress }
+
+// A gatewayJoinError names the datacenter where its cause has the placeholder address.
+type gatewayJoinError struct {
+	datacenter string
+	cause      error
+}
+
+func (e gatewayJoinError) Unwrap() error { return e.cause }
+
+func (e gatewayJoinError) Error() string {
+	name := "datacenter " + e.datacenter
+	return strings.NewReplacer(anyServerOf(e.datacenter), name, noAddress, name).Replace(e.cause.Error())
+}
+
+// watchGateways rejoins a datacenter when the gateways start to serve it, and closes its connections when they stop. It also closes
+// those to members that have left or were reaped. It runs until the instance stops.
+func (p *Pool) watchGateways(in *instance) {
+	var before map[string]bool
+	for retry.Sleep(in.ctx, gatewayCheckInterval) == nil {
+		conns := in.transport.gatewayConns()
+		served := p.servedDatacenters(conns)
+		for _, c := range conns {
+			// A new secondary connects before it has reported a gateway, so its connections are not closed for that alone.
+			removed := !served[c.datacenter] && (before[c.datacenter] || c.node != "")
+			_, listed := p.admission.routes.Load().rpcAddrs[c.node+"."+c.datacenter]
+			if removed || (c.member && !listed) {
+				c.Close()
+			}
+		}
+		for datacenter, ok := range served {
+			if ok && !before[datacenter] && in.serf.State() == serf.SerfAlive {
+				p.rejoinSome(in, &in.tasks, p.absentMembers(datacenter))
+			}
+		}
+		before = served
+	}
+}
+
+// servedDatacenters reports for the datacenters of the members, previous members and conns whether the gateways serve them.
+func (p *Pool) servedDatacenters(conns []*trackedConn) map[string]bool {
+	served := map[string]bool{}
+	for _, c := range conns {
+		served[c.datacenter] = false
+	}
+	names := slices.Collect(maps.Keys(p.missingAddresses()))
+	for _, name := range slices.AppendSeq(names, maps.Keys(p.admission.routes.Load().rpcAddrs)) {
+		_, datacenter := splitName(name)
+		served[datacenter] = false
+	}
+	for datacenter := range served {
+		served[datacenter] = p.admission.serves(datacenter)
+	}
+	return served
+}
+
+// absentMembers returns the addresses of a datacenter's failed and missing members, by name.
+func (p *Pool) absentMembers(datacenter string) map[string]string {
+	absent := p.missingAddresses()
+	for _, m := range p.Members() {
+		if m.Status == StatusFailed {
+			absent[m.Name] = m.AddrPort().String()
+		}
+	}
+	maps.DeleteFunc(absent, func(name, _ string) bool {
+		_, other := splitName(name)
+		return other != datacenter
+	})
+	return absent
+}
+
+// gatewayConns returns the open connections that were dialed or accepted through mesh gateways.
+func (t *netTransport) gatewayConns() (conns []*trackedConn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for c := range t.conns {
+		if c.datacenter != "" {
+			conns = append(conns, c)
+		}
+	}
+	return conns
+}
+
+// probeTimedOut closes the connection that sends packets to a member in Consul's framing, which has no acknowledgements to show
+// that it is dead. As memberlist's DisableTcpPingsForNode, it is called when a ping gets no response, and disables nothing.
+func (t *netTransport) probeTimedOut(name string) bool {
+	node, datacenter := splitName(name)
+	for _, c := range t.gatewayConns() {
+		if c.node == node && c.datacenter == datacenter && hasConsulPackets(c) {
+			c.Close()
+		}
+	}
+	return false
 }

@@ -211,6 +211,9 @@ func (c *Config) validate() error {
 	if c.Kind == LAN && (c.Transport != OverUDP || c.TLS != nil) {
 		return errors.New("gossip transport can only be set for the WAN pool")
 	}
+	if c.Gateways != nil && c.TLS == nil {
+		return errors.New("gossip through mesh gateways requires the WAN pool, and TLS on the server RPC port")
+	}
 	if c.Transport == OverTLS && c.TLS == nil {
 		return errors.New("gossip transport tls requires TLS on the server RPC port")
 	}

@@ -95,6 +95,9 @@ func (in *instance) startTasks(p *Pool) {
 	in.tasks.Go(func() { p.announceAddress(ctx, in.serf) })
 	in.tasks.Go(func() { p.repairStaleLeaves(ctx, in.serf) })
 	in.tasks.Go(func() { p.runPendingLeaves(in) })
+	if p.cfg.Gateways != nil {
+		in.tasks.Go(func() { p.watchGateways(in) })
+	}
 	if p.rejoinList.path != "" {
 		in.tasks.Go(func() {
 			p.rejoinList.run(ctx, in.serf.Members, func(err error) { p.log.Error("failed to persist rejoin list", "error", err) })

@@ -161,8 +161,9 @@ func (j *joinCheck) checkConsulServers(members []Member) error {
 
 // runsConsul asks the member itself, because gossip lists a stopped or replaced server as alive for several seconds.
 func (j *joinCheck) runsConsul(listed Member) bool {
+	keyOf := j.pool.admission.keyOf
 	for _, m := range j.list(listed.Name + "/" + listed.AddrPort().String()) {
-		if m.AddrPort() == listed.AddrPort() && m.Meta.provesLictor() {
+		if keyOf(m.Name, m.AddrPort()) == keyOf(listed.Name, listed.AddrPort()) && m.Meta.provesLictor() {
 			return false // a Lictor agent took over the address, possibly under another name
 		}
 		if m.Name == listed.Name && m.mayBeConsulServer() {
@@ -192,8 +193,8 @@ func (p *Pool) listMembers(transport *netTransport, target string, timeout time.
 	}
 	_, err = m.Join([]string{target}) // always fails: lister refuses the merge
 	_ = m.Shutdown()
-	if lister.dialFailed {
-		return nil, dialError{err}
+	if lister.dialErr != nil {
+		return nil, dialError{err, lister.dialErr}
 	}
 	if lister.members == nil {
 		return nil, err
@@ -204,16 +205,19 @@ func (p *Pool) listMembers(transport *netTransport, target string, timeout time.
 // memberLister is the dial-only transport and the delegate of a temporary memberlist.
 type memberLister struct {
 	*netTransport
-	members    []Member
-	dialFailed bool // memberlist does not wrap the error
+	members []Member
+	dialErr error // memberlist does not wrap the error
 }
 
 // A dialError means that a member list request could not connect.
-type dialError struct{ error }
+type dialError struct {
+	error
+	cause error // without memberlist's text
+}
 
 func (l *memberLister) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	conn, err := l.netTransport.DialAddressTimeout(a, timeout)
-	l.dialFailed = err != nil
+	l.dialErr = err
 	return conn, err
 }
 

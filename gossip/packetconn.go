@@ -29,10 +29,18 @@ import (
 //	+-----+-----+
 //	| 'A' | 'A' | ...                                                   receiver, one per packet
 //	+-----+-----+
+//
+// Consul's framing, which only connections through mesh gateways use, has no first byte and no acknowledgements.
+//
+//	0                   4
+//	+-------------------+----- ... -----+
+//	| length            | packet        | ...                           sender
+//	+-------------------+----- ... -----+
 const (
-	packetStream    = 'P'
-	packetAck       = 'A'
-	frameHeaderSize = 2
+	packetStream     = 'P'
+	packetAck        = 'A'
+	frameHeaderSize  = 2
+	consulHeaderSize = 4
 	// maxFrame is the largest packet in bytes. memberlist sends at most 1400 bytes, plus encryption overhead.
 	maxFrame = 8 << 10
 	// maxQueued is the length of a send queue. A full queue drops its oldest packet.
@@ -45,7 +53,7 @@ const (
 	// Limits on outbound packet connections: in total, and to addresses of non-members.
 	maxSenders          = 1024
 	maxNonMemberSenders = 16
-	// Limits on inbound packet connections: in total, and per source IP, which several servers may share.
+	// Limits on inbound packet connections: in total, and per source IP or certificate, which several servers may share.
 	maxInbound      = 1024
 	maxInboundPerIP = 64
 
@@ -149,7 +157,7 @@ func (c *packetSenders) remove(s *packetSender) bool {
 // run dials and sends queued packets until the sender is idle or ctx ends.
 func (c *packetSenders) run(s *packetSender) {
 	defer c.wg.Done()
-	log := c.log.With("to", s.route.to.String(), "over", s.route.transport.String())
+	log := c.log.With("to", s.route.destination(), "over", s.route.transport.String())
 	level := slog.LevelWarn // only the first of consecutive failures is a warning
 	backoff := retry.Backoff{Min: redialMin, Max: redialMax}
 	for {
@@ -230,8 +238,10 @@ func (s *packetSender) dropQueued() {
 }
 
 // serve sends packets on conn until it fails or is idle, then closes it. It reports whether any packet was acknowledged.
+// In Consul's framing, a connection that outlasts ackTimeout counts as acknowledged.
 func (s *packetSender) serve(ctx context.Context, conn net.Conn, packet []byte) (acked bool, err error) {
-	a := &ackTracker{conn: conn, failed: make(chan error, 1)}
+	a := &ackTracker{conn: conn, consul: hasConsulPackets(conn), failed: make(chan error, 1)}
+	start := time.Now()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -242,16 +252,19 @@ func (s *packetSender) serve(ctx context.Context, conn net.Conn, packet []byte) 
 	err = s.writeBatches(ctx, a, packet)
 	conn.Close()
 	<-done
-	return a.acked, err
+	return a.acked || (a.consul && time.Since(start) >= ackTimeout), err
 }
 
 // writeBatches writes packet and then the queued packets until a write fails or the sender is idle.
 func (s *packetSender) writeBatches(ctx context.Context, a *ackTracker, packet []byte) error {
-	batch := []byte{packetStream}
+	batch, frame := []byte{packetStream}, appendFrame
+	if a.consul {
+		batch, frame = nil, appendConsulFrame
+	}
 	for {
 		n := 0
 		for ; packet != nil; n++ {
-			batch = appendFrame(batch, packet)
+			batch = frame(batch, packet)
 			packet = nil
 			if len(batch) < maxBatch {
 				select {
@@ -278,9 +291,14 @@ func appendFrame(b, packet []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(packet))), packet...)
 }
 
+func appendConsulFrame(b, packet []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(b, uint32(len(packet))), packet...)
+}
+
 // ackTracker detects a dead connection by missing acknowledgements.
 type ackTracker struct {
 	conn    net.Conn
+	consul  bool // no acknowledgements are due, so read only detects a closed connection
 	failed  chan error
 	acked   bool       // an acknowledgement has arrived; written only by read
 	mu      sync.Mutex // guards unacked and the connection's deadlines
@@ -292,6 +310,9 @@ func (a *ackTracker) expect(n int) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	deadline := time.Now().Add(ackTimeout)
+	if a.consul {
+		return a.conn.SetWriteDeadline(deadline)
+	}
 	if a.unacked == 0 {
 		if err := a.conn.SetReadDeadline(deadline); err != nil {
 			return err
@@ -306,6 +327,9 @@ func (a *ackTracker) read() error {
 	var buf [256]byte
 	for {
 		n, err := a.conn.Read(buf[:])
+		if err != nil && a.consul {
+			return err
+		}
 		if err != nil {
 			return fmt.Errorf("%w: %w", errAckTimeout, err)
 		}
@@ -336,13 +360,13 @@ func (a *ackTracker) record(b []byte) error {
 
 // receivePackets passes the packets on c to memberlist until c fails or sends a malformed frame.
 func (t *netTransport) receivePackets(c *trackedConn) error {
-	from := addrPortOf(c.RemoteAddr())
-	if !t.inbound.acquire(from.Addr()) {
+	source, from := sourceOf(c.Conn)
+	if !t.inbound.acquire(source) {
 		return errTooManyConns
 	}
-	defer t.inbound.release(from.Addr())
+	defer t.inbound.release(source)
 	c.releaseSlot() // stream slots are only for unclassified and short-lived connections
-	f := &frameReader{conn: c, in: bufio.NewReader(c)}
+	f := &frameReader{conn: c, in: bufio.NewReader(c), consul: hasConsulPackets(c)}
 	for {
 		b, err := f.next()
 		if err != nil {
@@ -352,7 +376,7 @@ func (t *netTransport) receivePackets(c *trackedConn) error {
 			continue
 		}
 		select {
-		case t.packets <- &memberlist.Packet{Buf: b, From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()}:
+		case t.packets <- &memberlist.Packet{Buf: b, From: from, Timestamp: time.Now()}:
 		case <-t.ctx.Done():
 			return net.ErrClosed
 		}
@@ -366,6 +390,7 @@ type frameReader struct {
 		SetDeadline(time.Time) error
 	}
 	in      *bufio.Reader
+	consul  bool // use Consul's framing
 	unacked int
 }
 
@@ -382,7 +407,11 @@ func (f *frameReader) next() ([]byte, error) {
 	if err := f.conn.SetDeadline(time.Now().Add(2 * memberIdleTimeout)); err != nil { // the sender's idle timeout expires first
 		return nil, err
 	}
-	var head [frameHeaderSize]byte
+	var length [consulHeaderSize]byte
+	head := length[consulHeaderSize-frameHeaderSize:]
+	if f.consul {
+		head = length[:]
+	}
 	if _, err := io.ReadFull(f.in, head[:1]); err != nil {
 		return nil, err
 	}
@@ -392,7 +421,7 @@ func (f *frameReader) next() ([]byte, error) {
 	if _, err := io.ReadFull(f.in, head[1:]); err != nil {
 		return nil, err
 	}
-	size := int(binary.BigEndian.Uint16(head[:]))
+	size := binary.BigEndian.Uint32(length[:])
 	if size == 0 || size > maxFrame {
 		return nil, fmt.Errorf("%w: %d bytes", errFrame, size)
 	}
@@ -400,7 +429,9 @@ func (f *frameReader) next() ([]byte, error) {
 	if _, err := io.ReadFull(f.in, b); err != nil {
 		return nil, err
 	}
-	f.unacked++
+	if !f.consul {
+		f.unacked++
+	}
 	return b, nil
 }
 
@@ -417,29 +448,44 @@ func (f *frameReader) acknowledge() error {
 	return err
 }
 
-// connLimiter limits inbound packet connections, in total and per source IP.
-type connLimiter struct {
-	mu    sync.Mutex // guards the fields below
-	total int
-	perIP map[netip.Addr]int
+// A connSource is the IP address of an inbound connection, or its peer's identity if the address is a mesh gateway's.
+type connSource struct {
+	ip       netip.Addr
+	identity string
 }
 
-func (a *connLimiter) acquire(from netip.Addr) bool {
+// sourceOf returns the source of an inbound connection for connLimiter, and that of its packets for memberlist.
+func sourceOf(conn net.Conn) (connSource, net.Addr) {
+	if g, ok := conn.(gatewayConn); ok {
+		return connSource{identity: g.PeerIdentity()}, gatewaySource{}
+	}
+	from := addrPortOf(conn.RemoteAddr())
+	return connSource{ip: from.Addr()}, net.UDPAddrFromAddrPort(from)
+}
+
+// connLimiter limits inbound packet connections, in total and per source.
+type connLimiter struct {
+	mu        sync.Mutex // guards the fields below
+	total     int
+	perSource map[connSource]int
+}
+
+func (a *connLimiter) acquire(from connSource) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.total >= maxInbound || a.perIP[from] >= maxInboundPerIP {
+	if a.total >= maxInbound || a.perSource[from] >= maxInboundPerIP {
 		return false
 	}
 	a.total++
-	a.perIP[from]++
+	a.perSource[from]++
 	return true
 }
 
-func (a *connLimiter) release(from netip.Addr) {
+func (a *connLimiter) release(from connSource) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.total--
-	if a.perIP[from]--; a.perIP[from] == 0 {
-		delete(a.perIP, from)
+	if a.perSource[from]--; a.perSource[from] == 0 {
+		delete(a.perSource, from)
 	}
 }

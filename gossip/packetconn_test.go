@@ -245,8 +245,8 @@ func TestMalformedOrStalledFrameFails(t *testing.T) {
 }
 
 func TestConnLimiter(t *testing.T) {
-	a := &connLimiter{perIP: map[netip.Addr]int{}}
-	one := netip.MustParseAddr("10.0.0.1")
+	a := &connLimiter{perSource: map[connSource]int{}}
+	one := connSource{ip: netip.MustParseAddr("10.0.0.1")}
 	for range maxInboundPerIP {
 		if !a.acquire(one) {
 			t.Fatal("refused")
@@ -257,11 +257,11 @@ func TestConnLimiter(t *testing.T) {
 	}
 	other := one
 	for a.total < maxInbound {
-		if other = other.Next(); !a.acquire(other) {
+		if other.ip = other.ip.Next(); !a.acquire(other) {
 			t.Fatal("refused")
 		}
 	}
-	if a.acquire(other.Next()) {
+	if a.acquire(connSource{ip: other.ip.Next()}) {
 		t.Error("total limit exceeded")
 	}
 	a.release(one)

@@ -212,8 +212,16 @@ func (p *Pool) Rejoin() (done bool) {
 	defer in.rejoining.Unlock()
 	missing := p.missingAddresses() // excludes failed members, which serf retries, and left ones
 	var attempts sync.WaitGroup     // in parallel, because a silent member takes up to the TCP timeout
+	p.rejoinSome(in, &attempts, missing)
+	in.announced = in.announced || (in.ctx.Err() == nil && p.announceJoin(in.ctx, in.serf))
+	attempts.Wait()
+	return in.ctx.Err() != nil || (len(missing) == 0 && in.announced)
+}
+
+// rejoinSome starts to join a sample of the members, whose addresses are given by name.
+func (p *Pool) rejoinSome(in *instance, attempts *sync.WaitGroup, members map[string]string) {
 	tried := 0
-	for name, addr := range missing { // map order gives a random sample
+	for name, addr := range members { // map order gives a random sample
 		if tried++; tried > rejoinSample || in.ctx.Err() != nil {
 			break
 		}
@@ -223,9 +231,6 @@ func (p *Pool) Rejoin() (done bool) {
 			}
 		})
 	}
-	in.announced = in.announced || (in.ctx.Err() == nil && p.announceJoin(in.ctx, in.serf))
-	attempts.Wait()
-	return in.ctx.Err() != nil || (len(missing) == 0 && in.announced)
 }
 
 // announceJoin broadcasts a join intent and reports whether it reached a member. Serf's automatic rejoin sends none, so an agent

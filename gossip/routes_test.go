@@ -143,17 +143,17 @@ func TestRoutes(t *testing.T) {
 	} {
 		g := newAdmission(&Config{Kind: WAN, Transport: c.own}, nil)
 		m := Member{Name: "s.dc7", Addr: at.Addr(), Port: at.Port(), Meta: Tags{Server: true, Datacenter: "dc7", Transport: c.other, Ports: Ports{Server: 8300}}}
-		if got := g.routeTo(at, "s.dc7"); got != (route{c.own, at, "dc7", false}) {
+		if got := g.routeTo(endpoint{addr: at}, "s.dc7"); got != (route{transport: c.own, to: at, datacenter: "dc7"}) {
 			t.Errorf("%v to a non-member: %+v", c.own, got)
 		}
 		for _, event := range []EventType{MemberJoin, MemberFail} {
 			g.observe(Event{Type: event, Member: m})
-			if got := g.routeTo(at, ""); got != (route{c.want, c.to, "dc7", true}) {
+			if got := g.routeTo(endpoint{addr: at}, ""); got != (route{transport: c.want, to: c.to, datacenter: "dc7", member: true}) {
 				t.Errorf("%v and %v: %+v", c.own, c.other, got)
 			}
 		}
 		g.observe(Event{Type: MemberReap, Member: m})
-		if g.routeTo(at, "").member {
+		if g.routeTo(endpoint{addr: at}, "").member {
 			t.Error("a reaped member still has a route")
 		}
 	}

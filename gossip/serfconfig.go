@@ -80,6 +80,9 @@ func (p *Pool) memberlistConfig(transport *netTransport) *memberlist.Config {
 	if transport.joinCheck != nil {
 		m.Merge, m.Alive = transport.joinCheck, transport.joinCheck
 	}
+	if p.cfg.Gateways != nil {
+		m.DisableTcpPingsForNode = transport.probeTimedOut
+	}
 	m.QueueCheckInterval = queueInterval
 	m.MetricLabels = p.metricLabels()
 	m.DeadNodeReclaimTime = reclaimAfter

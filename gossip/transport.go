@@ -103,13 +103,13 @@ func (p *Pool) openTransport() (*netTransport, error) {
 		t.net = sockets{}
 	}
 	if p.cfg.Kind == WAN {
-		t.inbound = &connLimiter{perIP: map[netip.Addr]int{}}
+		t.inbound = &connLimiter{perSource: map[connSource]int{}}
 	}
 	if err := t.bindAll(p.cfg.Transport, netip.AddrPortFrom(addr, uint16(p.cfg.BindPort))); err != nil {
 		return nil, err
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	t.senders = newPacketSenders(t.ctx, &t.wg, t.dial, p.log)
+	t.senders = newPacketSenders(t.ctx, &t.wg, t.dialPackets, p.log)
 	for _, l := range t.listeners {
 		t.wg.Add(1)
 		go t.accept(l)
@@ -211,10 +211,11 @@ func (t *netTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time
 		<-w.saved()
 	}
 	now := time.Now()
-	if t.admission.isIsolated(to) || t.admission.failed.isForeign(to) || t.admission.excluded.blocks(to) {
+	key := t.admission.keyOf(a.Name, to)
+	if t.admission.failed.isForeign(to) || t.admission.checkDestination(key) != nil {
 		return now, nil
 	}
-	if r := t.admission.routeTo(to, a.Name); r.transport != OverUDP {
+	if r := t.admission.routeTo(key, a.Name); r.transport != OverUDP {
 		return now, t.senders.send(r, b)
 	}
 	t.echo.Load().recordSent(to, b)
@@ -233,23 +234,20 @@ func (t *netTransport) DialAddressTimeout(a memberlist.Address, timeout time.Dur
 	if err != nil {
 		return nil, err
 	}
-	if t.admission.isIsolated(to) {
-		return nil, fmt.Errorf("dial %s: %w", a.Addr, errForeignCluster)
-	}
-	if t.admission.excluded.blocks(to) {
-		return nil, fmt.Errorf("dial %s: %w", a.Addr, errExcluded)
+	key := t.admission.keyOf(a.Name, to)
+	if err := t.admission.checkDestination(key); err != nil {
+		return nil, fmt.Errorf("dial %s: %w", a.Addr, err)
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
-	conn, err := t.dial(ctx, t.admission.routeTo(to, a.Name))
+	conn, err := t.dial(ctx, t.admission.routeTo(key, a.Name), false)
 	if err != nil {
 		return nil, err
 	}
-	c, ok := t.track(conn, nil)
-	if !ok {
+	c := &trackedConn{Conn: conn, validator: t.validator}
+	if !t.track(c) {
 		return nil, errors.Join(net.ErrClosed, conn.Close())
 	}
-	c.validator = t.validator
 	return c, nil
 }
 
@@ -357,8 +355,11 @@ func (t *netTransport) admit(conn net.Conn) {
 		conn.Close()
 		return
 	}
-	c, ok := t.track(conn, func() { <-t.slots })
-	if !ok {
+	c := &trackedConn{Conn: conn, release: func() { <-t.slots }}
+	if g, ok := conn.(gatewayConn); ok {
+		c.datacenter = g.PeerDatacenter()
+	}
+	if !t.track(c) {
 		conn.Close()
 		return
 	}
@@ -397,6 +398,9 @@ func (t *netTransport) classify(c *trackedConn) (isPackets bool, err error) {
 		return false, err
 	}
 	if t.inbound != nil {
+		if hasConsulPackets(c) {
+			return true, nil
+		}
 		var first [1]byte
 		if _, err := io.ReadFull(c.Conn, first[:]); err != nil {
 			return false, err
@@ -413,16 +417,16 @@ func (t *netTransport) classify(c *trackedConn) (isPackets bool, err error) {
 	return false, err
 }
 
-// track registers conn so that Shutdown closes it. It reports false after Shutdown.
-func (t *netTransport) track(conn net.Conn, release func()) (*trackedConn, bool) {
-	c := &trackedConn{Conn: conn, owner: t, release: release}
+// track registers c so that Shutdown closes it. It reports false after Shutdown.
+func (t *netTransport) track(c *trackedConn) bool {
+	c.owner = t
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.conns == nil {
-		return nil, false
+		return false
 	}
 	t.conns[c] = struct{}{}
-	return c, true
+	return true
 }
 
 // trackedConn is a connection registered with its transport. It replays the bytes in head, which the validator consumed.
@@ -433,6 +437,10 @@ type trackedConn struct {
 	once      sync.Once
 	head      []byte
 	validator *validate.Validator // outbound only: validates the response on the first Read
+
+	// The peer of a connection through mesh gateways. node and member are those of the route, and set only for outbound packets.
+	datacenter, node string
+	member           bool
 }
 
 // Read returns the validated bytes first, then reads from the connection.
