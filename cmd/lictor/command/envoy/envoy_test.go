@@ -153,15 +153,16 @@ func TestEnvoyPingsItsAgent(t *testing.T) {
 func TestInvalidFlags(t *testing.T) {
 	agent, registered := fakeAgent(t, nil)
 	for flags, want := range map[string]string{
-		"":                                      "No proxy ID",
-		"-sidecar-for db":                       "No sidecar proxy registered for db",
-		"-proxy-id web1":                        "not a sidecar proxy",
-		"-proxy-id x -node-name n2":             "not found on node",
-		"-mesh-gateway":                         "-proxy-id: a, b",
-		"-gateway x":                            "must be one of",
-		"-register":                             "requires -gateway",
-		"-gateway mesh -expose-servers":         "not supported",
-		"-gateway mesh -register -admin-bind x": "-admin-bind",
+		"":                                       "No proxy ID",
+		"-sidecar-for db":                        "No sidecar proxy registered for db",
+		"-proxy-id web1":                         "not a sidecar proxy",
+		"-proxy-id x -node-name n2":              "not found on node",
+		"-mesh-gateway":                          "-proxy-id: a, b",
+		"-gateway x":                             "must be one of",
+		"-register":                              "requires -gateway",
+		"-gateway mesh -expose-servers":          "requires -gateway=mesh and -register",
+		"-gateway api -register -expose-servers": "requires -gateway=mesh",
+		"-gateway mesh -register -admin-bind x":  "-admin-bind",
 		"-gateway mesh -register -address gateway:1":                "-bind-address",
 		"-gateway mesh -register -grpc-addr https://localhost:1":    "no CA certificates",
 		"-gateway mesh -register -prometheus-key-file key":          "-prometheus-cert-file",
@@ -189,8 +190,10 @@ func TestInvalidOptionIsNamed(t *testing.T) {
 func TestGatewayRegistration(t *testing.T) {
 	agent, registered := fakeAgent(t, nil)
 	for flags, want := range map[string]fields{
-		"ingress":          {"Kind": ingressGateway, "Name": ingressGateway, "Port": "8443", "Check.TCP": "127.0.0.1:8443"},
-		"api -service api": {"ID": "edge", "Name": "api", "Check": "<nil>"},
+		"ingress":              {"Kind": ingressGateway, "Name": ingressGateway, "Port": "8443", "Check.TCP": "127.0.0.1:8443"},
+		"mesh":                 {"Meta": "<nil>"},
+		"mesh -expose-servers": {"Meta.consul-wan-federation": "1"},
+		"api -service api":     {"ID": "edge", "Name": "api", "Check": "<nil>"},
 		`mesh -address {{"127.0.0.1"}}:1 -wan-address 127.0.0.1:2`: {"Address": loopback, "TaggedAddresses.wan.Port": "2", "Proxy.Config.envoy_gateway_bind_tagged_addresses": "true"},
 		"mesh -address 127.0.0.1: -wan-address [::1]:":             {"Address": loopback, "Port": "8443", "TaggedAddresses.wan.Address": "::1"},
 		"mesh -address gateway -bind-address all=0.0.0.0:3":        {"Proxy.Config.envoy_gateway_bind_addresses.all.Port": "3"},

@@ -14,6 +14,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
+	"lictor/internal/federationstate"
 )
 
 const (
@@ -37,7 +38,7 @@ func (g *gatewayFlags) declare(fs *flag.FlagSet) {
 	fs.BoolVar(&g.register, "register", false, "Register the gateway with the agent first.")
 	fs.StringVar(&g.name, "service", "", "Service `name` of the gateway. Default: its kind, such as mesh-gateway.")
 	fs.StringVar(&g.deregisterAfter, "deregister-after-critical", "6h", "Deregister the gateway after its health check has failed for this `duration`.")
-	fs.BoolVar(&g.exposeServers, "expose-servers", false, "Rejected, because WAN federation through mesh gateways is not supported.")
+	fs.BoolVar(&g.exposeServers, "expose-servers", false, "Route to the servers, for WAN federation through mesh gateways. Requires -gateway=mesh and -register.")
 	fs.Func("address", "LAN `address` of the gateway: host:port or a go-sockaddr template. Default: the node's address and port 8443.", g.lan.parse)
 	fs.Func("wan-address", "WAN `address` of the gateway, in the format of -address.", g.wan.parse)
 	fs.Func("bind-address", "Listen on `name=host:port` instead of the gateway's address. May be repeated.", func(text string) error {
@@ -60,8 +61,8 @@ func (g *gatewayFlags) check() error {
 		g.kind = "mesh"
 	}
 	switch {
-	case g.exposeServers:
-		return cli.Failf("-expose-servers is not supported: servers of federated datacenters must reach each other directly")
+	case g.exposeServers && (g.kind != "mesh" || !g.register):
+		return cli.Failf("-expose-servers requires -gateway=mesh and -register")
 	case g.kind == "" && g.register:
 		return cli.Failf("-register requires -gateway")
 	case g.kind == "":
@@ -84,6 +85,9 @@ func (g *gatewayFlags) registerService(ctx context.Context, cl *apiclient.Client
 		}
 	}
 	definition := object{"Kind": g.kind, "ID": id, "Name": name, "Address": g.lan.Address, "Port": g.lan.Port, "TaggedAddresses": tagged}
+	if g.exposeServers {
+		definition["Meta"] = object{federationstate.ExposeMeta: "1"}
+	}
 	switch {
 	case len(g.bind) > 0:
 		definition["Proxy"] = object{"Config": object{"envoy_gateway_no_default_bind": true, "envoy_gateway_bind_addresses": g.bind}}
