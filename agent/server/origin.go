@@ -6,6 +6,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/internal/acl"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/peering"
 	"lictor/internal/replicator"
@@ -30,8 +31,9 @@ func (s *services) caRootsWithOrigin(tx *state.Tx, az acl.Authorizer, q *struct{
 	roots, index, err := s.ca.Roots(tx, az, q)
 	if err == nil {
 		roots.Origin, roots.PeerMesh = dataOrigin(tx), raftstore.RequiredFeatures.Get(tx, peering.MeshFeature) != nil
+		roots.GatewayFederation = federationstate.Enabled(tx)
 	}
-	if err == nil && roots.PeerMesh {
+	if err == nil && (roots.PeerMesh || roots.GatewayFederation) {
 		index = max(index, tx.Unwatched().Changed(raftstore.RequiredFeatures.Name()))
 	}
 	return roots, index, err

@@ -26,6 +26,8 @@ type Roots struct {
 	Origin *replicator.Origin `json:"-" msg:"Origin,omitempty"` // for secondary datacenters
 	// PeerMesh means that the cluster has used mesh traffic between peers. Until then, proxies need no query about that.
 	PeerMesh bool `json:"-" msg:"PeerMesh,omitempty"`
+	// GatewayFederation means the same for WAN federation through mesh gateways.
+	GatewayFederation bool `json:"-" msg:"GatewayFederation,omitempty"`
 }
 
 // csrDomain returns the trust domain to expect in a CSR that names host. A former one is accepted, because the agent's cached

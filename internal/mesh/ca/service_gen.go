@@ -12,8 +12,8 @@ import (
 func (z *Roots) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(5)
-	var zb0001Mask uint8 /* 5 bits */
+	zb0001Len := uint32(6)
+	var zb0001Mask uint8 /* 6 bits */
 	_ = zb0001Mask
 	if z.Origin == nil {
 		zb0001Len--
@@ -22,6 +22,10 @@ func (z *Roots) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.PeerMesh == false {
 		zb0001Len--
 		zb0001Mask |= 0x10
+	}
+	if z.GatewayFederation == false {
+		zb0001Len--
+		zb0001Mask |= 0x20
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -69,6 +73,11 @@ func (z *Roots) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "PeerMesh"
 			o = append(o, 0xa8, 0x50, 0x65, 0x65, 0x72, 0x4d, 0x65, 0x73, 0x68)
 			o = msgp.AppendBool(o, z.PeerMesh)
+		}
+		if (zb0001Mask & 0x20) == 0 { // if not omitted
+			// string "GatewayFederation"
+			o = append(o, 0xb1, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79, 0x46, 0x65, 0x64, 0x65, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e)
+			o = msgp.AppendBool(o, z.GatewayFederation)
 		}
 	}
 	return
@@ -162,6 +171,12 @@ func (z *Roots) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "PeerMesh")
 				return
 			}
+		case "GatewayFederation":
+			z.GatewayFederation, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "GatewayFederation")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -190,6 +205,6 @@ func (z *Roots) Msgsize() (s int) {
 	} else {
 		s += z.Origin.Msgsize()
 	}
-	s += 9 + msgp.BoolSize
+	s += 9 + msgp.BoolSize + 18 + msgp.BoolSize
 	return
 }

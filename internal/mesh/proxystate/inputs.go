@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"lictor/catalog"
 	"lictor/catalog/summary"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/serviceconfig"
@@ -117,8 +119,7 @@ func (b *builder) endpoints(key EndpointKey) []*catalog.Entry {
 		return b.setEndpoints(key, r)
 	}
 	if key.MeshGateways {
-		req := summary.DumpRequest{Kind: catalog.MeshGatewayKind, UseKind: true, NoGateways: true}
-		r := queryIn(b, key.Datacenter, summary.ServiceDumpQuery, req, func(d summary.Dump) ([]*catalog.Entry, error) { return d.Entries, nil })
+		r := b.meshGateways(key.Datacenter)
 		if key.ForPeers {
 			r.value, r.former = b.gatewaysForPeers(r.value), b.gatewaysForPeers(r.former)
 		}
@@ -126,6 +127,20 @@ func (b *builder) endpoints(key EndpointKey) []*catalog.Entry {
 	}
 	req := catalog.ServiceHealth{Service: key.Service, Filter: key.Filter, Connect: key.Connect, Peer: key.Peer, Imported: key.Peer != "", FilterDenied: key.Peer != ""}
 	return b.setEndpoints(key, queryIn(b, key.Datacenter, catalog.ServiceHealthQuery, req, rows))
+}
+
+// meshGateways reads the mesh gateways of a datacenter. A query to one that exposes its servers would itself need those gateways, so
+// its federation state replaces the query. Any other may have stopped reporting, so its state applies only until it answers.
+func (b *builder) meshGateways(datacenter string) result[[]*catalog.Entry] {
+	gateways, stored := b.storedGateways(datacenter)
+	if !slices.ContainsFunc(gateways, federationstate.Marked) {
+		req := summary.DumpRequest{Kind: catalog.MeshGatewayKind, UseKind: true, NoGateways: true}
+		r := queryIn(b, datacenter, summary.ServiceDumpQuery, req, func(d summary.Dump) ([]*catalog.Entry, error) { return d.Entries, nil })
+		if r.ok || !stored {
+			return r
+		}
+	}
+	return result[[]*catalog.Entry]{b: b, value: gateways, ok: true}
 }
 
 // setEndpoints waits for the local datacenter only. A query that was rejected from the start has no endpoints.

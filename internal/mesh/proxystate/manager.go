@@ -50,7 +50,7 @@ type Options struct {
 	NoIPv6           bool // see HostLacksIPv6
 	InlineIntentions bool // connect.envoy_inline_intentions
 
-	DNSDomains []string // domain and alt_domain, for the certificates of ingress gateways
+	DNSDomains []string // domain and alt_domain, for the certificates of ingress gateways and the names of exposed servers
 }
 
 // A Manager shares subscriptions between the watches of an agent. It runs nothing without an open or retained watch.

@@ -27,7 +27,9 @@ type MeshGateway struct {
 	Services []GatewayService // those with instances in the local mesh
 	Remotes  []EndpointKey    // the gateways of each other datacenter
 	Limits   *configentry.Limits
-	Peering  GatewayPeering
+
+	Peering    GatewayPeering
+	Federation GatewayFederation
 }
 
 // A GatewayService is a local service that a mesh or terminating gateway selects by SNI.
@@ -50,13 +52,12 @@ func buildMeshGateway(b *builder) {
 			b.MeshGateway.Services = append(b.MeshGateway.Services, b.gatewayService(key))
 		}
 	}
-	for _, datacenter := range b.datacenters() {
-		if datacenter != b.Datacenter {
-			key := EndpointKey{Datacenter: datacenter, MeshGateways: true}
-			b.endpoints(key)
-			b.MeshGateway.Remotes = append(b.MeshGateway.Remotes, key)
-		}
+	for _, datacenter := range b.remoteDatacenters() {
+		key := EndpointKey{Datacenter: datacenter, MeshGateways: true}
+		b.endpoints(key)
+		b.MeshGateway.Remotes = append(b.MeshGateway.Remotes, key)
 	}
+	b.buildGatewayFederation()
 	b.buildGatewayPeering()
 	defaults := entry[configentry.ServiceSettings](b, configentry.ServiceDefaults, b.Service.Service).optional()
 	if defaults != nil && defaults.UpstreamConfig != nil && defaults.UpstreamConfig.Defaults != nil {

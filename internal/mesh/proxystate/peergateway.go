@@ -2,9 +2,7 @@ package proxystate
 
 import (
 	"context"
-	"net"
 	"slices"
-	"strconv"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
@@ -162,9 +160,7 @@ func (b *builder) serverRoutes() {
 	for _, a := range routes.Acceptors {
 		route := ServerRoute{Peer: a.Peer, SNI: a.ServerName}
 		for _, address := range a.Addresses {
-			host, port, _ := net.SplitHostPort(address) // the peering has validated it
-			n, _ := strconv.Atoi(port)
-			route.Endpoints = append(route.Endpoints, &catalog.Entry{Node: &catalog.Node{Address: host}, Service: &catalog.Instance{Port: n}})
+			route.Endpoints = append(route.Endpoints, entryAt(address))
 		}
 		b.MeshGateway.Peering.Acceptors = append(b.MeshGateway.Peering.Acceptors, route)
 	}

@@ -38,6 +38,8 @@ type gatewayServer struct {
 
 	registeredMode string             // the mesh gateway mode in the gateway's registration
 	upstreams      []catalog.Upstream // if the proxy is a sidecar of web
+	meta           map[string]string  // of the gateway's registration
+	federated      bool               // the datacenter has the feature gateway-federation
 
 	olderRelease atomic.Bool // the server lacks topology.MeshServicesQuery
 	listedNames  atomic.Bool // it has served that query
@@ -65,7 +67,13 @@ func newGatewayServer(t *testing.T, entries ...string) *gatewayServer {
 	}
 	s.views = view.New(view.Config{Log: log, Datacenter: "dc1"})
 	t.Cleanup(s.views.Stop)
-	view.Handle(s.views, ca.RootsQuery, authority.Roots)
+	view.Handle(s.views, ca.RootsQuery, func(tx *state.Tx, az acl.Authorizer, q *struct{}) (*ca.Roots, uint64, error) {
+		roots, index, err := authority.Roots(tx, az, q)
+		if err == nil {
+			roots.GatewayFederation = s.federated
+		}
+		return roots, index, err
+	})
 	view.Handle(s.views, catalog.GatewayQuery, services.GatewayServices)
 	view.HandleList(s.views, catalog.ServiceHealthQuery, services.ServiceHealth())
 	view.Handle(s.views, configentry.GetQuery, config.Get)
@@ -132,7 +140,7 @@ func gatewayLeaf(ctx context.Context, opts *view.Options, service string) (*ca.L
 func (s *gatewayServer) watch(kind, proxyConfig string) func() *proxystate.Snapshot {
 	gateway := &catalog.Instance{Kind: kind, Service: "gw", Port: 8443, TaggedAddresses: map[string]catalog.ServiceAddress{"wan": {Address: "192.0.2.9", Port: 443}}}
 	s.check(json.Unmarshal([]byte("{"+proxyConfig+"}"), &gateway.Proxy.Config))
-	gateway.Proxy.MeshGateway.Mode = s.registeredMode
+	gateway.Proxy.MeshGateway.Mode, gateway.Meta = s.registeredMode, s.meta
 	if kind == catalog.ConnectProxy {
 		gateway.Proxy.DestinationServiceName, gateway.Proxy.LocalServicePort, gateway.Proxy.Upstreams = "web", 8080, s.upstreams
 	}

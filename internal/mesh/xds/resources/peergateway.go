@@ -8,6 +8,7 @@ import (
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 
@@ -143,7 +144,7 @@ func (g meshGateway) addImports() {
 	}
 }
 
-// A serverChain builds the filter chain of a peering's own connections for a bind address.
+// A serverChain builds the filter chain of connections between servers for a bind address.
 type serverChain func(bindName string) *listenerv3.FilterChain
 
 // addServerRoutes adds the clusters of PeerThroughMeshGateways.
@@ -159,7 +160,7 @@ func (g meshGateway) addServerRoutes() (chains []serverChain) {
 			return
 		}
 		owners[sni] = route
-		g.addServerCluster(sni, route)
+		g.addServerCluster(sni, route.Endpoints, false)
 		// The servers hand a connection with this protocol to the peering, so it never reaches their gRPC services.
 		match := &listenerv3.FilterChainMatch{ServerNames: []string{sni}, ApplicationProtocols: []string{peering.Protocol}}
 		chains = append(chains, func(bindName string) *listenerv3.FilterChain {
@@ -180,13 +181,14 @@ func (g meshGateway) addServerRoutes() (chains []serverChain) {
 type serverStatPrefix func(bindName string) string
 
 // addServerCluster resolves host names again and again, and uses all addresses, because any of them may be outdated.
-func (g meshGateway) addServerCluster(name string, route proxystate.ServerRoute) {
-	entries := slices.DeleteFunc(slices.Clone(route.Endpoints), func(e *catalog.Entry) bool { return !peering.ValidHost(e.Node.Address) })
-	c, endpoints := g.edsCluster(name, connectTimeout(g.config.ConnectTimeoutMs)), lbEndpoints(entries, false, false)
+func (g meshGateway) addServerCluster(name string, entries []*catalog.Entry, wan bool) *clusterv3.Cluster {
+	endpoints := slices.DeleteFunc(lbEndpoints(entries, false, wan), func(e *endpointv3.LbEndpoint) bool { return !peering.ValidHost(socketOf(e).Address) })
+	c := g.edsCluster(name, connectTimeout(g.config.ConnectTimeoutMs))
 	c.UpstreamConnectionOptions = g.remoteKeepalive()
 	limitPanicMode(c)
 	if slices.ContainsFunc(endpoints, hasHostname) {
 		useDNS(c, clusterv3.Cluster_STRICT_DNS, endpoints)
 	}
 	g.addCluster(c, endpoints)
+	return c
 }
