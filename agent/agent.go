@@ -201,7 +201,7 @@ func (a *Agent) Start() error {
 	for _, step := range []func() error{
 		func() error { return a.AwaitAddress(a.ctx) },
 		dir.openData, a.openCredentials, dir.checkRejoinAge, a.openTokens, a.startTelemetry, a.audit.openAudit,
-		a.transport.openTLS, func() error { return a.credentials.install() }, a.transport.openMux, a.openGRPC, a.pools.openPools, a.openMode,
+		a.transport.openTLS, func() error { return a.credentials.install() }, a.transport.openMux, a.openGRPC, a.openGateways, a.pools.openPools, a.openMode,
 		a.openLocal, a.startPools, a.startAddressMonitor, a.startRemoteExec, a.startEvents, a.resume, a.startDNS, a.startHTTP, a.startGRPC, a.startLocal,
 		func() error { return a.watches.startWatches(a.http, a.Metrics, a.Cfg.Watches.Definitions()) }, dir.trackLastRun,
 	} {

@@ -189,7 +189,7 @@ func (a *Agent) httpConfig() httpapi.Config {
 	c.ClusterRegistration = a.Cfg.ServerChecks.Registration.Enabled
 	c.Meter = a.meter
 	if a.server != nil {
-		c.ExpectServers = a.server.ExpectServers
+		c.ExpectServers, c.GatewayStatus = a.server.ExpectServers, a.gatewayStatus
 	}
 	c.ScratchDir = a.Cfg.DataDir()
 	c.ACLDefaults = a.Cfg.ACLDefaults()

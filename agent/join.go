@@ -55,6 +55,9 @@ func (a *Agent) startJoining() {
 	if gp.wan != nil && a.enrolled == nil {
 		a.tasks.Go(a.advertiseSources)
 	}
+	if g := a.transport.gateways; g != nil && a.Cfg.Primary() != "" {
+		a.tasks.Go(g.joinPrimary)
+	}
 	if a.server == nil && a.enrolled == nil { // an enrolled agent has the gossip key of one cluster only
 		gp.lanJoin.Enable(join.Former)
 	}

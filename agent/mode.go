@@ -20,7 +20,7 @@ import (
 func (a *Agent) openMode() error {
 	triggerSync := func() { a.local.ServersChanged() } // a.local is created later
 	routing := router.Config{Context: a.ctx, NodeID: a.NodeID, Datacenter: a.Cfg.Node.Datacenter, LAN: a.pools.lan, Dial: a.transport.dialServer,
-		DialConsul: a.transport.dialConsul, Defaults: outbound.Defaults{ACL: a.Cfg.ACLDefaults(), DenyIntentions: a.Cfg.DeniesIntentions()},
+		DialConsul: a.transport.dialRPC, Defaults: outbound.Defaults{ACL: a.Cfg.ACLDefaults(), DenyIntentions: a.Cfg.DeniesIntentions()},
 		HoldTimeout: a.Cfg.Raft.Performance.RPCHoldTimeout, Limits: &a.Cfg.Limits, RateLimited: !a.Cfg.Server.Server, Log: a.Log, Metrics: a.Metrics,
 		Tick: a.tick}
 	if !a.Cfg.Server.Server {

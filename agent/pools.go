@@ -111,6 +111,9 @@ func (gp *gossipPools) poolConfig(kind gossip.Kind, bind, advertise netip.AddrPo
 		c.Transport, c.TLS = gp.wanTransport(), &gossip.TLSTransport{Listener: gp.transport.mux.Protocol(rpc.ProtocolGossip), Dial: gp.transport.dialGossip}
 		c.Logger = gp.Log.With("module", "agent.gossip.wan")
 	}
+	if g := gp.transport.gateways; kind == gossip.WAN && g != nil {
+		c.Gateways = &gossip.GatewayTransport{InEffect: g.inEffect, Serves: g.servesGossip, Dial: g.dialGossip}
+	}
 	if kind == gossip.WAN && gp.enrolled != nil { // the replicated state has the members, and replaces the key before the start
 		c.DataDir, c.RefusesDatacenter = "", gp.separated
 	}
@@ -203,11 +206,10 @@ func (a *Agent) probeConsul(ctx context.Context, m gossip.Member) bool {
 }
 
 func (a *Agent) targetOf(m gossip.Member) rpc.Target {
-	t := router.TargetOf(m)
 	if m.Meta.Datacenter != a.Cfg.Node.Datacenter {
-		t.Datacenter = m.Meta.Datacenter
+		return router.RemoteTargetOf(m)
 	}
-	return t
+	return router.TargetOf(m)
 }
 
 // awaitingRestore implements gossip.Config.AwaitingRestore. The pools start after the server has opened.

@@ -9,6 +9,7 @@ import (
 	"lictor/agent/config"
 	"lictor/gossip"
 	"lictor/internal/foundation/tlsconfig"
+	"lictor/internal/rpc"
 )
 
 // Only Linux has all of 127.0.0.0/8 without setup.
@@ -22,7 +23,7 @@ func TestSourceAddress(t *testing.T) {
 	tr := &transport{env: &env{Cfg: cfg}, network: gossip.Sockets(), certs: must(tlsconfig.Open(certsConfig(cfg)))}
 	server := func(datacenter string) func(context.Context, string) (net.Conn, error) {
 		return func(ctx context.Context, address string) (net.Conn, error) {
-			return tr.dialServer(ctx, datacenter, address)
+			return tr.dialServer(ctx, rpc.Target{Datacenter: datacenter, Address: address})
 		}
 	}
 	raft := func(ctx context.Context, address string) (net.Conn, error) { return tr.dialRaft(ctx, "id", address) }

@@ -323,7 +323,7 @@ func (v *testCerts) presented(s *testAgent) string {
 		}
 		close(serial)
 	}()
-	conn, err := s.transport.dialServer(timeoutCtx(v), "", l.Addr().String())
+	conn, err := s.transport.dialServer(timeoutCtx(v), rpc.Target{Address: l.Addr().String()})
 	if err != nil {
 		v.Fatal(err)
 	}

@@ -29,7 +29,8 @@ type transport struct {
 	certs   *tlsconfig.Store
 	mux     *rpc.Mux // nil on client agents
 
-	server atomic.Pointer[server.Server] // nil on client agents, and until openMode has created it
+	server   atomic.Pointer[server.Server] // nil on client agents, and until openMode has created it
+	gateways *gatewayDialer                // nil unless this server is configured to federate through mesh gateways
 }
 
 // certsConfig extracts the TLS settings.
@@ -228,12 +229,17 @@ func (a *Agent) enforceTLS(before tlsRequirements) {
 
 var errNoCertificateYet = errors.New("this agent has no certificate yet: waiting for the servers to issue one")
 
-// dialServer connects to a server, over TLS if configured. An empty datacenter means the local one.
-func (tr *transport) dialServer(ctx context.Context, datacenter, address string) (net.Conn, error) {
-	if tr.certs.NeedsAutoCert() {
-		return nil, errNoCertificateYet
+// dialServer connects to a server for Lictor's protocols.
+func (tr *transport) dialServer(ctx context.Context, t rpc.Target) (net.Conn, error) {
+	return tr.dialRPC(ctx, t, 0)
+}
+
+// dialRPC connects to a server, over TLS if configured. protocol is 0 for Lictor's protocols, or one of Consul's.
+func (tr *transport) dialRPC(ctx context.Context, t rpc.Target, protocol byte) (net.Conn, error) {
+	if tr.gateways.handles(t.Datacenter) {
+		return tr.gateways.dialRPC(ctx, t, protocol)
 	}
-	return dialSecure(ctx, tr.networkTo(datacenter), address, tr.certs.Outgoing(datacenter), false)
+	return tr.dialDirect(ctx, t, protocol)
 }
 
 func (tr *transport) networkTo(datacenter string) gossip.Network {
@@ -243,13 +249,16 @@ func (tr *transport) networkTo(datacenter string) gossip.Network {
 	return tr.lan()
 }
 
-// dialConsul is dialServer for one of Consul's protocols.
-func (tr *transport) dialConsul(ctx context.Context, t rpc.Target, protocol byte) (net.Conn, error) {
+// dialDirect is dialRPC without mesh gateways.
+func (tr *transport) dialDirect(ctx context.Context, t rpc.Target, protocol byte) (net.Conn, error) {
 	c := tr.certs.Outgoing(t.Datacenter)
 	if protocol == rpc.ProtocolConsulBootstrap {
 		c = tr.certs.OutgoingUnauthenticated()
 	} else if tr.certs.NeedsAutoCert() {
 		return nil, errNoCertificateYet
+	}
+	if protocol == 0 {
+		return dialSecure(ctx, tr.networkTo(t.Datacenter), t.Address, c, false)
 	}
 	conn, err := tr.networkTo(t.Datacenter).Dial(ctx, t.Address)
 	if err != nil {
@@ -325,7 +334,7 @@ func (tr *transport) openMux() error {
 
 // dialRaft opens a Raft connection to a specific server. Another server that has taken over the address refuses it.
 func (tr *transport) dialRaft(ctx context.Context, id, address string) (net.Conn, error) {
-	conn, err := tr.dialServer(ctx, "", address)
+	conn, err := tr.dialServer(ctx, rpc.Target{Address: address})
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"lictor/agent/wanroute"
 	"lictor/gossip"
 	"lictor/health/external"
 	"lictor/httpapi/spec"
@@ -196,6 +197,11 @@ func operatorRoutes(s *Server) []route {
 			Permission: "`operator:write`.",
 			Features:   spec.Datacenter,
 			Response:   verify.Report{},
+		})),
+		on("/v1/operator/gateway-federation", bind(get, h.gatewayFederation, spec.Operation{
+			Summary:    "Report this server's routes to other datacenters through mesh gateways, with the last attempt of each. A client agent returns 400.",
+			Permission: "`operator:read`, or `agent:write` for this node, which `acl.tokens.agent_recovery` has before the primary is reached.",
+			Response:   wanroute.Status{},
 		})),
 		on("/v1/operator/kv-replication", bind(get, h.kvReplication, spec.Operation{
 			Summary: "Read the status of each replicated KV prefix. `State` is `waiting`, `copying`, `following` or `failing`. Counts start with the " +

@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"lictor/agent/registry"
+	"lictor/agent/wanroute"
 	"lictor/catalog/preparedquery"
 	"lictor/httpapi/listener"
 	"lictor/httpapi/servicemetrics"
@@ -62,6 +63,8 @@ type Config struct {
 	Shutdown           <-chan struct{} // closed when the agent stops, which ends streaming responses; may be nil
 
 	ExpectServers func(n int) error // overrides bootstrap_expect on a new server with await_restore; nil on client agents
+
+	GatewayStatus func() wanroute.Status // nil on client agents
 
 	ClusterRegistration bool // sessions may name the checks of cluster registrations
 

@@ -231,8 +231,8 @@ func (r *Router) LeaderOrBest() (rpc.Target, bool) {
 	return r.Servers.Best()
 }
 
-// DialFunc connects to a server. An empty datacenter means the local one.
-type DialFunc func(ctx context.Context, datacenter, address string) (net.Conn, error)
+// DialFunc connects to a server.
+type DialFunc func(ctx context.Context, t rpc.Target) (net.Conn, error)
 
 // Config configures a Router.
 type Config struct {
@@ -268,9 +268,7 @@ func New(c Config, leader func() (rpc.Target, bool)) *Router {
 	}
 	r.Pool = &Pool{consul: transport.NewPool(c.DialConsul), datacenter: c.Datacenter, defaults: c.Defaults, featureOf: c.FeatureOf}
 	r.Pool.lictor = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels, ClientName: c.ClientName, Tick: c.Tick,
-		Dial: func(ctx context.Context, t rpc.Target) (net.Conn, error) {
-			return c.Dial(ctx, t.Datacenter, t.Address)
-		}})
+		Dial: c.Dial})
 	return r
 }
 

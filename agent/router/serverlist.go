@@ -169,6 +169,9 @@ func (r *ServerList) rank() (removed []rpc.Target) {
 // target returns the RPC target of m in this list's datacenter.
 func (r *ServerList) target(m gossip.Member) rpc.Target {
 	t := TargetOf(m)
+	if r.datacenter != "" && r.allowsConsul { // a server's list of another datacenter
+		t = RemoteTargetOf(m)
+	}
 	if t.Datacenter = r.datacenter; m.ConsulServer {
 		version, _, _ := strings.Cut(m.Meta.Build, ":")
 		t.ConsulVersion = cmp.Or(version, "unknown")
@@ -179,6 +182,13 @@ func (r *ServerList) target(m gossip.Member) rpc.Target {
 // TargetOf returns the target of a server for Lictor's RPC protocol.
 func TargetOf(m gossip.Member) rpc.Target {
 	return rpc.Target{ID: m.Meta.ID, Address: net.JoinHostPort(m.Addr.String(), strconv.Itoa(m.Meta.Ports.Server))}
+}
+
+// RemoteTargetOf is TargetOf for a WAN member of another datacenter.
+func RemoteTargetOf(m gossip.Member) rpc.Target {
+	t := TargetOf(m)
+	t.Datacenter, t.Node = m.Meta.Datacenter, strings.TrimSuffix(m.Name, "."+m.Meta.Datacenter)
+	return t
 }
 
 // notifyWaiters notifies waiters. The caller holds mu.

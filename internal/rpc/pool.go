@@ -19,6 +19,7 @@ type Target struct {
 	ID         string // "" matches any node at the address
 	Address    string // host:port
 	Datacenter string // "" is the caller's datacenter
+	Node       string // the name by which mesh gateways route; set only for servers of other datacenters
 	// ConsulVersion is set for a server that speaks only Consul's protocol. A Pool cannot call it.
 	ConsulVersion string
 }

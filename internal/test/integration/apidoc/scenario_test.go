@@ -315,7 +315,7 @@ func (c *contract) operator() {
 	c.get("/v1/status/leader", "/v1/status/peers", "/v1/operator/raft/configuration?stale", "/v1/operator/keyring",
 		"/v1/operator/autopilot/configuration", "/v1/operator/autopilot/health", "/v1/operator/autopilot/state",
 		"/v1/operator/usage?global", "/v1/operator/top?sort=writes&limit=3", "/v1/operator/server-checks", "/v1/operator/quota", "/v1/operator/quota/app",
-		"/v1/operator/verify", "/v1/operator/kv-replication", "/v1/operator/upgrade")
+		"/v1/operator/verify", "/v1/operator/kv-replication", "/v1/operator/gateway-federation", "/v1/operator/upgrade")
 	c.do("DELETE /v1/operator/quota/app")
 	c.expect(http.StatusBadRequest, c.request("POST /v1/operator/accept-source?source=dc2"))
 	c.expect(http.StatusInternalServerError, c.request("DELETE /v1/operator/raft/peer?id=unknown"))

@@ -1,0 +1,144 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"lictor/agent/config"
+	"lictor/gossip"
+	"lictor/internal/foundation/retry"
+)
+
+const (
+	// defaultGatewayPort is that of lictor connect envoy. Cloud discovery returns no ports.
+	defaultGatewayPort = "8443"
+	// primaryWarnInterval is the longest pause between two warnings about the primary. The first ones come sooner.
+	primaryWarnInterval = 5 * time.Minute
+)
+
+// A Primary joins the primary datacenter through its mesh gateways. The exported fields must not change after the first call.
+type Primary struct {
+	Datacenter string
+	Configured []string      // primary_gateways
+	Interval   time.Duration // between attempts; the first retries are faster
+	Log        *slog.Logger
+	Tick       retry.Tick
+
+	discoverer Discoverer
+
+	mu         sync.Mutex // guards the fields below
+	discovered []string   // by the cloud auto-join entries
+	failure    string
+}
+
+// Gateways returns primary_gateways as host:port, with the results of the last cloud discovery. It does not block, and never returns nil.
+func (p *Primary) Gateways() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	addresses := []string{}
+	for _, address := range slices.Concat(p.Configured, p.discovered) {
+		if config.IsCloudAutoJoin(address) {
+			continue
+		}
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			address = net.JoinHostPort(strings.Trim(address, "[]"), defaultGatewayPort)
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses
+}
+
+// Failure returns why the last join failed, or "" while a server of the primary is alive.
+func (p *Primary) Failure() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.failure
+}
+
+func (p *Primary) setFailure(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.failure = text
+}
+
+// Run joins whenever wanted is true and the goal's pool has no live server of the primary, until ctx ends. As with retry_join_wan,
+// only the first join is not subject to the goal's check.
+func (p *Primary) Run(ctx context.Context, goal *WANGoal, wanted func() bool) {
+	missing := func() bool {
+		goal.Unmet() // records the identities for the check
+		return ClusterIdentities(goal.Pool.Servers())[p.Datacenter] == nil
+	}
+	joined := false
+	check := func(remote []gossip.Member) error {
+		if !joined {
+			return nil
+		}
+		if err := goal.check(remote); err != nil {
+			return fmt.Errorf("%w; behind mesh gateways, restart this server instead", err)
+		}
+		return nil
+	}
+	for {
+		if missing() && wanted() {
+			p.rejoin(ctx, func() bool { return missing() && wanted() }, func() error { return goal.Pool.JoinThroughGateways(ctx, p.Datacenter, check) })
+		}
+		if ctx.Err() == nil && !joined { // after ctx has ended, check may still be running
+			joined = !missing()
+		}
+		if retry.Sleep(ctx, p.Tick.Next(checkInterval)) != nil {
+			return
+		}
+	}
+}
+
+// rejoin repeats join while needed is true.
+func (p *Primary) rejoin(ctx context.Context, needed func() bool, join func() error) {
+	log := p.Log.With("primary_datacenter", p.Datacenter)
+	log.Info("joining the primary datacenter through its mesh gateways")
+	defer p.setFailure("")
+	attempts := retry.Backoff{Min: minBackoff, Max: max(p.Interval, minBackoff), Jitter: true}
+	warnings := retry.Backoff{Min: 10 * time.Second, Max: primaryWarnInterval}
+	var attemptDue, warningDue time.Time
+	for ; ctx.Err() == nil && needed(); retry.Wait(ctx, nil, checkInterval/2) {
+		if time.Now().Before(attemptDue) {
+			continue
+		}
+		err := p.attempt(ctx, join)
+		if err == nil && !needed() {
+			log.Info("joined the primary datacenter through its mesh gateways")
+			return
+		}
+		if err == nil {
+			err = errors.New("the primary responded, but WAN gossip lists none of its servers as alive")
+		}
+		p.setFailure(err.Error())
+		attemptDue = time.Now().Add(attempts.Next())
+		if ctx.Err() == nil && !time.Now().Before(warningDue) {
+			warningDue = time.Now().Add(warnings.Next())
+			log.Warn("waiting for the primary datacenter: check primary_gateways, and that its mesh gateways run with -expose-servers",
+				"primary_gateways", p.Gateways(), "error", err)
+		}
+	}
+}
+
+// attempt repeats cloud discovery, and joins. The earlier results stay if discovery fails.
+func (p *Primary) attempt(ctx context.Context, join func() error) error {
+	entries := slices.DeleteFunc(slices.Clone(p.Configured), func(entry string) bool { return !config.IsCloudAutoJoin(entry) })
+	found, discoverErr := p.discoverer.Discover(ctx, entries)
+	if len(found) > 0 {
+		p.mu.Lock()
+		p.discovered = found
+		p.mu.Unlock()
+	}
+	if err := join(); err != nil {
+		return errors.Join(discoverErr, err)
+	}
+	return nil
+}
