@@ -28,6 +28,7 @@ import (
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/enrollment"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
@@ -405,6 +406,8 @@ func addMaintenanceRequest(t *testing.T, s *testAgent) *catalog.MaintenanceReque
 // publicMethods need no permission.
 var publicMethods = []string{"Topology.PeeredServices", "Status.Leader", "Status.Peers", "Coordinate.Datacenters", "Catalog.Datacenters", "ConnectCA.Roots", "Servers.Invite", "Operator.LogStats", "Raft.Probe", "Raft.ReadIndex",
 	"Status.Origin",
+	"FederationState.Push",                               // a signature authorizes it
+	"FederationState.Gateways", "FederationState.Routes", // they filter rows, and have none without gateway federation
 	"Quota.Local", "ClusterRegistration.Report", "Operator.ServerSettings",
 	"Enrollment.Enroll", "Enrollment.Sync", "Enrollment.Roots",
 	"Raft.Digest", "Raft.PublishVerifyReport", "ServerChecks.Renew", "ServerChecks.Report", // only servers can call them
@@ -493,6 +496,12 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(peering.DeleteMethod, "far"))
 	add(method(peering.MeshTokenMethod, peering.Request{PeerName: "far", Mesh: new(true)}))
 	add(method(peering.MeshEstablishMethod, peering.Request{PeerName: "far", Mesh: new(true)}))
+	add(method(federationstate.ReportMethod, federationstate.Report{}))
+	add(method(federationstate.DeleteMethod, "dc2"))
+	add(method(federationstate.PushMethod, federationstate.Push{}))
+	add(query(federationstate.ListQuery, struct{}{}))
+	add(query(federationstate.GatewaysQuery, struct{}{}))
+	add(query(federationstate.RoutesQuery, struct{}{}))
 	add(query(peermesh.PeersQuery, struct{}{}))
 	add(query(peermesh.ImportsQuery, struct{}{}))
 	add(query(peermesh.ImportQuery, peermesh.Name{Peer: "far", Service: "secret-far"}))

@@ -23,6 +23,7 @@ import (
 	"lictor/gossip/userevent"
 	"lictor/health/external"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
@@ -260,6 +261,12 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, autopilot.GetConfigMethod, state.ReadOptions{}, operator("read", ""))
 	addMethod(d, autopilot.SetConfigMethod, autopilot.SetConfig{Config: autopilot.DefaultConfig()}, operator("write", ""))
 	addMethod(d, replicator.AcceptMethod, replicator.AcceptRequest{Source: "dc2"}, operator("write", "no replication from"))
+	addMethod(d, federationstate.ReportMethod, federationstate.Report{}, operator("write", "is not enabled"))
+	addMethod(d, federationstate.DeleteMethod, "dc2", operator("write", "is not enabled"))
+	addMethod(d, federationstate.PushMethod, federationstate.Push{}, requirement{open: "a signature authorizes it"})
+	addQuery(d, federationstate.ListQuery, struct{}{}, operator("read", "is not enabled"))
+	addQuery(d, federationstate.GatewaysQuery, struct{}{}, requirement{open: "filtered; see TestStoredFederationStates"})
+	addQuery(d, federationstate.RoutesQuery, struct{}{}, requirement{open: "filtered, and empty without gateway federation"})
 	addMethod(d, replication.StatusMethod, struct{}{}, operator("read", ""))
 	addMethod(d, replicator.ListMethod, replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-tokens"}}}, aclRead)
 	addMethod(d, replicator.FetchMethod, replicator.FetchRequest{Kind: "acl-tokens", Keys: []string{aclstore.AnonymousID}}, aclWrite(""))
@@ -443,6 +450,12 @@ func TestRPCPermissions(t *testing.T) {
 		}
 		if _, err := r.incoming(management, name, &w, rpc.Peer{Unauthenticated: true}); !kind.Unauthenticated && rpc.CodeOf(err) != rpc.PermissionDenied {
 			t.Errorf("%s without a certificate: %v", name, err)
+		}
+		if kind.Signed {
+			if _, err := r.incoming(management, name, &w, rpc.Peer{Server: true}); rpc.CodeOf(err) != rpc.PermissionDenied {
+				t.Errorf("%s without a signature: %v", name, err)
+			}
+			continue
 		}
 		for caller, secret := range r.invalidTokens(w.rules) {
 			if text, err := r.incoming(secret, name, &w, peer); rpc.CodeOf(err) != rpc.PermissionDenied || !strings.Contains(err.Error(), "ACL not found") {

@@ -1,14 +1,16 @@
 package httpapi
 
 import (
+	"lictor/catalog"
 	"lictor/catalog/summary"
 	"lictor/httpapi/servicemetrics"
 	"lictor/httpapi/spec"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/topology"
 )
 
-const notFederated = "Not implemented: returns 501. There is no WAN federation through mesh gateways."
+const notFederated = " Returns 501 unless WAN federation through mesh gateways is in effect."
 
 var noMeshFederation = notImplemented("WAN federation through mesh gateways")
 
@@ -29,6 +31,7 @@ func internalRoutes(s *Server) []route {
 	h := summaryHandler{s}
 	catalogs := catalogHandler{s}
 	peers := peeringHandler{s}
+	states := federationHandler{s}
 	return []route{
 		on("/v1/internal/ui/services", bind(get, h.services, spec.Operation{
 			Summary:    "Summarize each service: its instances, tags and check counts.",
@@ -138,18 +141,24 @@ func internalRoutes(s *Server) []route {
 			Summary:  "Not implemented: returns 501, or 404 if the UI is disabled.",
 			Features: spec.NotImplemented,
 		})),
-		on("/v1/internal/federation-state/", bind(get, noMeshFederation, spec.Operation{
-			Path:     "{name}",
-			Summary:  notFederated,
-			Features: spec.NotImplemented,
+		on("/v1/internal/federation-state/", bind(get, states.ifInEffect(states.get), spec.Operation{
+			Path:       "{name}",
+			Summary:    "Read the mesh gateways that a datacenter has reported, or return 404." + notFederated,
+			Permission: "`operator:read`.",
+			Features:   spec.Read,
+			Response:   federationStateReply{},
 		})),
-		on("/v1/internal/federation-states", bind(get, noMeshFederation, spec.Operation{
-			Summary:  notFederated,
-			Features: spec.NotImplemented,
+		on("/v1/internal/federation-states", bind(get, states.ifInEffect(states.list), spec.Operation{
+			Summary:    "List the federation states, which hold each datacenter's mesh gateways." + notFederated,
+			Permission: "`operator:read`.",
+			Features:   spec.Read,
+			Response:   []*federationstate.State{},
 		})),
-		on("/v1/internal/federation-states/mesh-gateways", bind(get, noMeshFederation, spec.Operation{
-			Summary:  notFederated,
-			Features: spec.NotImplemented,
+		on("/v1/internal/federation-states/mesh-gateways", bind(get, states.ifInEffect(states.gateways), spec.Operation{
+			Summary:    "List the mesh gateways in the federation states, by datacenter." + notFederated,
+			Permission: discoveryACL,
+			Features:   spec.Read,
+			Response:   map[string][]*catalog.Entry{},
 		})),
 	}
 }

@@ -210,6 +210,13 @@ func operatorRoutes(s *Server) []route {
 			Features:   spec.Datacenter,
 			Response:   replication.Statuses{},
 		})),
+		on("/v1/operator/federation-state/", bind(del, h.deleteFederationState, spec.Operation{
+			Path:       "{name}",
+			Summary:    "Delete the federation state of a removed datacenter. Returns 409 while it has live servers." + notFederated,
+			Permission: "`operator:write`.",
+			Features:   spec.Datacenter,
+			Response:   true,
+		})),
 		on("/v1/operator/accept-source", bind(post, h.acceptSource, spec.Operation{
 			Summary: "Resume [stopped replication](../operations/runbook.md#a-replication-source-was-replaced) from a datacenter whose data has another " +
 				"origin than before. Its data replaces the replicas. Returns 400 if none is stopped.",

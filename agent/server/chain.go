@@ -158,6 +158,9 @@ func (s *Server) authorizer(ctx context.Context, r *request) (acl.Authorizer, er
 	if !r.traits.BeforeRestore && s.gate.closed() {
 		return nil, ErrAwaitingRestore
 	}
+	if r.traits.Signed {
+		return acl.DenyAll(), nil
+	}
 	token, resolve := r.Token, s.resolvers.Resolve
 	if r.traits.Barrier == rpc.Public && s.Raft.Decide(raftstore.UseToken) != raftstore.Serve {
 		token = ""

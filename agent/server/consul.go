@@ -23,9 +23,10 @@ func (s *Server) serveConsul() {
 		Primary:    replicationSource{s},
 		Datacenter: s.Settings.Node.Datacenter,
 
-		ClientVersion: (&consulClients{lan: s.LAN, wan: s.WAN}).versionAt,
-		Log:           s.Log.With("module", "agent.rpc"),
-		Warnings:      ratelimit.NewThrottle(time.Hour),
+		GatewayFederation: s.GatewayFederation,
+		ClientVersion:     (&consulClients{lan: s.LAN, wan: s.WAN}).versionAt,
+		Log:               s.Log.With("module", "agent.rpc"),
+		Warnings:          ratelimit.NewThrottle(time.Hour),
 	}
 	limits := &s.Settings.Limits
 	adapter.MaxValueSize, adapter.MaxTxnSize = int64(limits.KVMaxValueSize), int64(limits.TxnMaxReqLen)

@@ -105,6 +105,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"record retired CA roots", l.services.caRoots.Run},
 		{"replicate ACLs", l.whenPrimaryAgreed(l.acls.Run)},
 		{"replicate config entries", l.whenPrimaryAgreed(l.entries.Run)},
+		{"synchronize federation states", l.gate.whenOpen(l.whenPrimaryAgreed(l.services.states.Run))},
 		{"delete the origins of former replication sources", l.services.origins.Run},
 		{"bind API gateway routes", l.bindRoutes},
 		{"replicate with cluster peers", l.runPeering},

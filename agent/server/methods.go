@@ -55,7 +55,7 @@ type services struct {
 	chain         discoverychain.Service
 	event         *userevent.Service
 	gossip        *gossip.Service
-	stateQueries  federationstate.Queries
+	states        *federationstate.Service
 	kv            *kv.Service
 	kvSearch      *kv.Searcher
 	destructive   *destructiveLog
@@ -145,6 +145,9 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, enrollment.PromoteMethod, s.federator.Promote)
 	rpc.Handle(r, enrollment.RejoinMethod, s.federator.Rejoin)
 	rpc.Handle(r, enrollment.RotateWANMethod, s.federator.RotateWANKey)
+	rpc.Handle(r, federationstate.ReportMethod, s.states.Report)
+	rpc.Handle(r, federationstate.DeleteMethod, s.states.Delete)
+	rpc.Handle(r, federationstate.PushMethod, s.states.Push)
 	rpc.Handle(r, userevent.FireMethod, s.event.Fire)
 	rpc.Handle(r, gossip.KeyringMethod, s.gossip.Keyring)
 	rpc.Handle(r, gossip.PingServersMethod, s.gossip.PingServers)
@@ -263,9 +266,9 @@ func (s *services) registerQueries(v *view.Views) {
 	view.Handle(v, coordinate.NodesQuery, s.coordinate.Nodes)
 	view.Handle(v, coordinate.NodeQuery, s.coordinate.Node)
 	view.Handle(v, enrollment.RootsQuery, enrollment.ReadRoots)
-	view.Handle(v, federationstate.ListQuery, s.stateQueries.List)
-	view.Handle(v, federationstate.GatewaysQuery, s.stateQueries.Gateways)
-	view.Handle(v, federationstate.RoutesQuery, s.stateQueries.Routes)
+	view.Handle(v, federationstate.ListQuery, s.states.List)
+	view.Handle(v, federationstate.GatewaysQuery, s.states.Gateways)
+	view.Handle(v, federationstate.RoutesQuery, s.states.Routes)
 	view.HandleLookup(v, kv.GetQuery, s.kv.Get)
 	view.HandleList(v, kv.ListQuery, s.kv.List())
 	view.Handle(v, kv.KeysQuery, s.kv.Keys)

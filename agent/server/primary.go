@@ -124,6 +124,7 @@ func (s *Server) registerReplication() {
 	if s.Settings.Primary() != "" || s.Settings.Enrollment.Enabled { // a promotion can replace an enrolled primary
 		s.services.acl.Own(&s.Registry)
 		configentry.ForwardWritesToPrimary(&s.Registry)
+		forwardFederationStates(&s.Registry)
 	}
 }
 

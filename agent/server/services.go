@@ -84,7 +84,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 		coordinate:    s.newCoordinates(node),
 		event:         &userevent.Service{Broadcast: s.LAN.UserEvent, NeedsLegacy: s.LAN.HasLegacyMembers},
 		gossip:        keyring,
-		stateQueries:  s.newFederationQueries(),
+		states:        s.newFederationStates(node),
 		enrollment:    hosts,
 		federator:     enrollment.Federator{Service: hosts},
 		kv:            &kv.Service{Log: node, Expiry: keys},

@@ -24,6 +24,8 @@ type Adapter struct {
 	ACL        ACLSettings
 	TLS        *tlsconfig.Store
 	Primary    Primary
+	// GatewayFederation reports whether WAN federation through mesh gateways is in effect. Nil means never.
+	GatewayFederation func() bool
 	// ClientVersion returns the version of the Consul client agent that calls from an IP address, or the zero Version.
 	ClientVersion func(source string) consulversion.Version
 	Log           *slog.Logger

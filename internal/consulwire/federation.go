@@ -13,30 +13,24 @@ import (
 	"lictor/catalog/summary"
 )
 
-// Lictor does not replicate federation states. These methods read the mesh gateways from each datacenter's catalog.
+// Unless gateway federation is in effect, Lictor stores no federation states, and reads the mesh gateways from each datacenter's catalog.
 var federationMethods = map[string]Method{
-	"FederationState.Apply":            writeMethod(federationApply),
-	"FederationState.Get":              readMethod(federationGet),
-	"FederationState.List":             readMethod(federationList),
-	"FederationState.ListMeshGateways": readMethod(federationListMeshGateways),
+	"FederationState.Apply":            ifStoring(writeMethod(federationApply), writeMethod(federationDiscard)),
+	"FederationState.Get":              ifStoring(readMethod(storedGet), readMethod(federationGet)),
+	"FederationState.List":             ifStoring(readMethod(storedList), readMethod(federationList)),
+	"FederationState.ListMeshGateways": ifStoring(readMethod(storedMeshGateways), readMethod(federationListMeshGateways)),
 }
 
-// federationApply accepts a secondary's mesh gateways without storing them. An error would make it retry forever.
-func federationApply(context.Context, *Adapter, *Request) (bool, error) { return true, nil }
+// federationDiscard accepts a secondary's mesh gateways without storing them. An error would make it retry forever.
+func federationDiscard(context.Context, *Adapter, *Request) (bool, error) { return true, nil }
 
 // federationTimeout limits how long a list waits for other datacenters.
 const federationTimeout = 3 * time.Second
 
-type federationState struct {
-	Datacenter                                   string
-	MeshGateways                                 []HealthEntry
-	UpdatedAt                                    time.Time // when the catalog was read
-	PrimaryModifyIndex, CreateIndex, ModifyIndex uint64    // the index of that read
-}
-
-func readFederationState(ctx context.Context, a *Adapter, r *QueryRequest) (*federationState, QueryMeta, error) {
+// readFederationState returns a state with the time and the index of this read.
+func readFederationState(ctx context.Context, a *Adapter, r *QueryRequest) (*FederationState, QueryMeta, error) {
 	gateways, meta, err := query(ctx, a, r, summary.MeshGatewaysQuery, struct{}{})
-	return &federationState{Datacenter: cmp.Or(r.Datacenter, a.Datacenter), MeshGateways: ConvertRows(gateways, ToHealthEntry),
+	return &FederationState{Datacenter: cmp.Or(r.Datacenter, a.Datacenter), MeshGateways: ConvertRows(gateways, ToHealthEntry),
 		UpdatedAt: time.Now().UTC(), PrimaryModifyIndex: meta.Index, CreateIndex: meta.Index, ModifyIndex: meta.Index}, meta, err
 }
 
@@ -47,7 +41,7 @@ type federationGetRequest struct {
 }
 
 type federationGetReply struct {
-	State *federationState // nil for an unknown datacenter
+	State *FederationState // nil for an unknown datacenter
 	QueryMeta
 }
 
@@ -65,14 +59,15 @@ func federationGet(ctx context.Context, a *Adapter, args *federationGetRequest) 
 	return reply, err
 }
 
-type federationListReply struct {
-	States []*federationState
+// FederationListReply is the reply of FederationState.List.
+type FederationListReply struct {
+	States []*FederationState
 	QueryMeta
 }
 
-func federationList(ctx context.Context, a *Adapter, args *QueryRequest) (federationListReply, error) {
+func federationList(ctx context.Context, a *Adapter, args *QueryRequest) (FederationListReply, error) {
 	states, meta, err := readAllDatacenters(ctx, a, args, readFederationState)
-	reply := federationListReply{QueryMeta: meta}
+	reply := FederationListReply{QueryMeta: meta}
 	for _, name := range slices.Sorted(maps.Keys(states)) {
 		reply.States = append(reply.States, states[name])
 	}

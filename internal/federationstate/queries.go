@@ -10,7 +10,6 @@ import (
 	"lictor/internal/state"
 )
 
-//msgp:ignore Queries
 //go:generate go tool msgp -o queries_gen.go -tests=false -io=false
 
 const featureTitle = "WAN federation through mesh gateways"
@@ -31,8 +30,8 @@ var ErrNotInEffect = rpc.Errorf(rpc.NotImplemented, featureTitle+" is not enable
 // Routes say where mesh gateways and proxies send connections. They are empty unless InEffect is set.
 type Routes struct {
 	InEffect bool
-	Servers  []Server                    // of this datacenter, ordered by node
-	Gateways map[string][]*catalog.Entry // by remote datacenter
+	Servers  []Server                    `msg:"Servers,allownil"`  // of this datacenter, ordered by node
+	Gateways map[string][]*catalog.Entry `msg:"Gateways,allownil"` // by remote datacenter
 }
 
 // A Server is a server of this datacenter.
@@ -41,22 +40,14 @@ type Server struct {
 	Address string // host:port for RPC
 }
 
-// Queries serves the queries.
-type Queries struct {
-	Datacenter string
-	Configured bool // the server's configuration asks for the feature
-	// Members returns the servers in the LAN pool that have not left, and a channel that is closed when they change.
-	Members func() ([]Server, <-chan struct{})
-}
-
-func (q Queries) inEffect(tx *state.Tx) bool { return q.Configured && Enabled(tx) }
+func (s *Service) inEffect(tx *state.Tx) bool { return s.Configured && Enabled(tx) }
 
 // List serves ListQuery.
-func (q Queries) List(tx *state.Tx, az acl.Authorizer, _ *struct{}) ([]*State, uint64, error) {
+func (s *Service) List(tx *state.Tx, az acl.Authorizer, _ *struct{}) ([]*State, uint64, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Read); err != nil {
 		return nil, 0, err
 	}
-	if !q.inEffect(tx) {
+	if !s.inEffect(tx) {
 		return nil, 0, ErrNotInEffect
 	}
 	states, index := All(tx)
@@ -64,8 +55,8 @@ func (q Queries) List(tx *state.Tx, az acl.Authorizer, _ *struct{}) ([]*State, u
 }
 
 // Gateways serves GatewaysQuery.
-func (q Queries) Gateways(tx *state.Tx, az acl.Authorizer, _ *struct{}) (acl.Listing[*State], uint64, error) {
-	if !q.inEffect(tx) {
+func (s *Service) Gateways(tx *state.Tx, az acl.Authorizer, _ *struct{}) (acl.Listing[*State], uint64, error) {
+	if !s.inEffect(tx) {
 		return acl.Listing[*State]{}, 0, ErrNotInEffect
 	}
 	listing, index := readableStates(tx, az)
@@ -86,12 +77,12 @@ func readableStates(tx *state.Tx, az acl.Authorizer) (listing acl.Listing[*State
 
 // Routes serves RoutesQuery. A server must be in both the catalog and the LAN pool, and has the address from the pool. Otherwise a
 // token that may register the service "consul" could expose any address through a gateway.
-func (q Queries) Routes(tx *state.Tx, az acl.Authorizer, _ *struct{}) (Routes, uint64, error) {
-	if !q.inEffect(tx) {
+func (s *Service) Routes(tx *state.Tx, az acl.Authorizer, _ *struct{}) (Routes, uint64, error) {
+	if !s.inEffect(tx) {
 		return Routes{}, 0, nil
 	}
 	routes := Routes{InEffect: true, Gateways: map[string][]*catalog.Entry{}}
-	members, changed := q.Members()
+	members, changed := s.Members()
 	tx.WatchChannel(changed)
 	entries, catalogIndex := catalog.ServiceEntries(tx, "consul")
 	for _, m := range members {
@@ -101,9 +92,9 @@ func (q Queries) Routes(tx *state.Tx, az acl.Authorizer, _ *struct{}) (Routes, u
 	}
 	slices.SortFunc(routes.Servers, func(a, b Server) int { return strings.Compare(a.Node, b.Node) })
 	states, index := readableStates(tx, az)
-	for _, s := range states.Rows {
-		if !strings.EqualFold(s.Datacenter, q.Datacenter) {
-			routes.Gateways[s.Datacenter] = s.MeshGateways
+	for _, row := range states.Rows {
+		if !strings.EqualFold(row.Datacenter, s.Datacenter) {
+			routes.Gateways[row.Datacenter] = row.MeshGateways
 		}
 	}
 	return routes, max(index, catalogIndex), nil

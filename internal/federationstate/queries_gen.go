@@ -17,30 +17,38 @@ func (z *Routes) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.AppendBool(o, z.InEffect)
 	// string "Servers"
 	o = append(o, 0xa7, 0x53, 0x65, 0x72, 0x76, 0x65, 0x72, 0x73)
-	o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
-	for za0001 := range z.Servers {
-		// map header, size 2
-		// string "Node"
-		o = append(o, 0x82, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
-		o = msgp.AppendString(o, z.Servers[za0001].Node)
-		// string "Address"
-		o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
-		o = msgp.AppendString(o, z.Servers[za0001].Address)
+	if z.Servers == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Servers)))
+		for za0001 := range z.Servers {
+			// map header, size 2
+			// string "Node"
+			o = append(o, 0x82, 0xa4, 0x4e, 0x6f, 0x64, 0x65)
+			o = msgp.AppendString(o, z.Servers[za0001].Node)
+			// string "Address"
+			o = append(o, 0xa7, 0x41, 0x64, 0x64, 0x72, 0x65, 0x73, 0x73)
+			o = msgp.AppendString(o, z.Servers[za0001].Address)
+		}
 	}
 	// string "Gateways"
 	o = append(o, 0xa8, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79, 0x73)
-	o = msgp.AppendMapHeader(o, uint32(len(z.Gateways)))
-	for za0002, za0003 := range z.Gateways {
-		o = msgp.AppendString(o, za0002)
-		o = msgp.AppendArrayHeader(o, uint32(len(za0003)))
-		for za0004 := range za0003 {
-			if za0003[za0004] == nil {
-				o = msgp.AppendNil(o)
-			} else {
-				o, err = za0003[za0004].MarshalMsg(o)
-				if err != nil {
-					err = msgp.WrapError(err, "Gateways", za0002, za0004)
-					return
+	if z.Gateways == nil { // allownil: if nil
+		o = msgp.AppendNil(o)
+	} else {
+		o = msgp.AppendMapHeader(o, uint32(len(z.Gateways)))
+		for za0002, za0003 := range z.Gateways {
+			o = msgp.AppendString(o, za0002)
+			o = msgp.AppendArrayHeader(o, uint32(len(za0003)))
+			for za0004 := range za0003 {
+				if za0003[za0004] == nil {
+					o = msgp.AppendNil(o)
+				} else {
+					o, err = za0003[za0004].MarshalMsg(o)
+					if err != nil {
+						err = msgp.WrapError(err, "Gateways", za0002, za0004)
+						return
+					}
 				}
 			}
 		}
@@ -73,104 +81,114 @@ func (z *Routes) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				return
 			}
 		case "Servers":
-			var zb0002 uint32
-			zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Servers")
-				return
-			}
-			if cap(z.Servers) >= int(zb0002) {
-				z.Servers = (z.Servers)[:zb0002]
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Servers = nil
 			} else {
-				z.Servers = make([]Server, zb0002)
-			}
-			for za0001 := range z.Servers {
-				var zb0003 uint32
-				zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
+				var zb0002 uint32
+				zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
 				if err != nil {
-					err = msgp.WrapError(err, "Servers", za0001)
+					err = msgp.WrapError(err, "Servers")
 					return
 				}
-				for zb0003 > 0 {
-					zb0003--
-					field, bts, err = msgp.ReadMapKeyZC(bts)
+				if z.Servers != nil && cap(z.Servers) >= int(zb0002) {
+					z.Servers = (z.Servers)[:zb0002]
+				} else {
+					z.Servers = make([]Server, zb0002)
+				}
+				for za0001 := range z.Servers {
+					var zb0003 uint32
+					zb0003, bts, err = msgp.ReadMapHeaderBytes(bts)
 					if err != nil {
 						err = msgp.WrapError(err, "Servers", za0001)
 						return
 					}
-					switch msgp.UnsafeString(field) {
-					case "Node":
-						z.Servers[za0001].Node, bts, err = msgp.ReadStringBytes(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Servers", za0001, "Node")
-							return
-						}
-					case "Address":
-						z.Servers[za0001].Address, bts, err = msgp.ReadStringBytes(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Servers", za0001, "Address")
-							return
-						}
-					default:
-						bts, err = msgp.Skip(bts)
+					for zb0003 > 0 {
+						zb0003--
+						field, bts, err = msgp.ReadMapKeyZC(bts)
 						if err != nil {
 							err = msgp.WrapError(err, "Servers", za0001)
 							return
+						}
+						switch msgp.UnsafeString(field) {
+						case "Node":
+							z.Servers[za0001].Node, bts, err = msgp.ReadStringBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Servers", za0001, "Node")
+								return
+							}
+						case "Address":
+							z.Servers[za0001].Address, bts, err = msgp.ReadStringBytes(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Servers", za0001, "Address")
+								return
+							}
+						default:
+							bts, err = msgp.Skip(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Servers", za0001)
+								return
+							}
 						}
 					}
 				}
 			}
 		case "Gateways":
-			var zb0004 uint32
-			zb0004, bts, err = msgp.ReadMapHeaderBytes(bts)
-			if err != nil {
-				err = msgp.WrapError(err, "Gateways")
-				return
-			}
-			if z.Gateways == nil {
-				z.Gateways = make(map[string][]*catalog.Entry, zb0004)
-			} else if len(z.Gateways) > 0 {
-				clear(z.Gateways)
-			}
-			for zb0004 > 0 {
-				var za0003 []*catalog.Entry
-				zb0004--
-				var za0002 string
-				za0002, bts, err = msgp.ReadStringBytes(bts)
+			if msgp.IsNil(bts) {
+				bts = bts[1:]
+				z.Gateways = nil
+			} else {
+				var zb0004 uint32
+				zb0004, bts, err = msgp.ReadMapHeaderBytes(bts)
 				if err != nil {
 					err = msgp.WrapError(err, "Gateways")
 					return
 				}
-				var zb0005 uint32
-				zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
-				if err != nil {
-					err = msgp.WrapError(err, "Gateways", za0002)
-					return
+				if z.Gateways == nil {
+					z.Gateways = make(map[string][]*catalog.Entry, zb0004)
+				} else if len(z.Gateways) > 0 {
+					clear(z.Gateways)
 				}
-				if cap(za0003) >= int(zb0005) {
-					za0003 = (za0003)[:zb0005]
-				} else {
-					za0003 = make([]*catalog.Entry, zb0005)
-				}
-				for za0004 := range za0003 {
-					if msgp.IsNil(bts) {
-						bts, err = msgp.ReadNilBytes(bts)
-						if err != nil {
-							return
-						}
-						za0003[za0004] = nil
+				for zb0004 > 0 {
+					var za0003 []*catalog.Entry
+					zb0004--
+					var za0002 string
+					za0002, bts, err = msgp.ReadStringBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Gateways")
+						return
+					}
+					var zb0005 uint32
+					zb0005, bts, err = msgp.ReadArrayHeaderBytes(bts)
+					if err != nil {
+						err = msgp.WrapError(err, "Gateways", za0002)
+						return
+					}
+					if cap(za0003) >= int(zb0005) {
+						za0003 = (za0003)[:zb0005]
 					} else {
-						if za0003[za0004] == nil {
-							za0003[za0004] = new(catalog.Entry)
-						}
-						bts, err = za0003[za0004].UnmarshalMsg(bts)
-						if err != nil {
-							err = msgp.WrapError(err, "Gateways", za0002, za0004)
-							return
+						za0003 = make([]*catalog.Entry, zb0005)
+					}
+					for za0004 := range za0003 {
+						if msgp.IsNil(bts) {
+							bts, err = msgp.ReadNilBytes(bts)
+							if err != nil {
+								return
+							}
+							za0003[za0004] = nil
+						} else {
+							if za0003[za0004] == nil {
+								za0003[za0004] = new(catalog.Entry)
+							}
+							bts, err = za0003[za0004].UnmarshalMsg(bts)
+							if err != nil {
+								err = msgp.WrapError(err, "Gateways", za0002, za0004)
+								return
+							}
 						}
 					}
+					z.Gateways[za0002] = za0003
 				}
-				z.Gateways[za0002] = za0003
 			}
 		default:
 			bts, err = msgp.Skip(bts)

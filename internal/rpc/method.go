@@ -26,6 +26,8 @@ type Method[A, R any] struct {
 	ServersOnly bool
 	// Unauthenticated means that an agent may call the method without a client certificate, in order to get one.
 	Unauthenticated bool
+	// Signed means that the handler verifies a signature in the arguments. The token is ignored, and the authorizer denies everything.
+	Signed bool
 	// Stateless means that the method reads and writes no replicated state, so a restarted server may execute it without a leader.
 	Stateless bool
 	// BeforeRestore means that the method forms or inspects the Raft cluster, and so works while await_restore refuses all others.

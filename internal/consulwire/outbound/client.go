@@ -119,8 +119,9 @@ type namedTranslation struct {
 
 // The translations, by Lictor's names.
 var (
-	methodTranslations = byName(kvWrites, catalogWrites, aclWrites, resolveCalls, meshWrites, caCalls, preparedQueryCalls, operatorCalls, replicaCalls)
-	queryTranslations  = byName(kvReads, catalogReads, summaryReads, aclReads, meshReads, intentionReads, caReads, preparedQueryReads)
+	methodTranslations = byName(kvWrites, catalogWrites, aclWrites, resolveCalls, meshWrites, caCalls, preparedQueryCalls, operatorCalls, replicaCalls,
+		federationCalls)
+	queryTranslations = byName(kvReads, catalogReads, summaryReads, aclReads, meshReads, intentionReads, caReads, preparedQueryReads, federationReads)
 )
 
 func byName(groups ...[]namedTranslation) map[string]translation {

@@ -38,6 +38,11 @@ func TestOperationsMatchTheirDeclarations(t *testing.T) {
 		vars: map[string]string{}, tokens: map[string]string{}, completed: map[string]bool{},
 	}
 	c.runScenario()
+	federated := &contract{
+		server: startServer(t, serverConfig+trust+" connect { enable_mesh_gateway_wan_federation = true }"), validator: c.validator,
+		vars: map[string]string{}, tokens: map[string]string{}, completed: c.completed,
+	}
+	federated.federationStates()
 	for _, o := range operations() {
 		switch exempt := unexercised[o.String()] != ""; {
 		case !c.completed[o.String()] && !exempt:

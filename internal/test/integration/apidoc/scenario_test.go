@@ -230,8 +230,19 @@ func (c *contract) internalEndpoints() {
 	c.do("PUT /v1/internal/service-virtual-ip", `{"Service": "web", "ManualVIPs": ["10.0.0.1"]}`)
 	c.expect(http.StatusNotFound, c.request("GET /v1/internal/ui/metrics-proxy/query"))
 	for _, path := range []string{"federation-state/dc1", "federation-states", "federation-states/mesh-gateways"} {
-		c.expect(http.StatusNotImplemented, c.request("GET /v1/internal/"+path))
+		if got := c.send(c.request("GET /v1/internal/" + path)); got.status != http.StatusNotImplemented {
+			c.t.Errorf("%s without gateway federation: %v", path, got)
+		}
 	}
+}
+
+// federationStates needs a server with gateway federation.
+func (c *contract) federationStates() {
+	c.bootstrap()
+	c.do("PUT /v1/catalog/register", `{"Node": "g", "Address": "10.0.0.9", "Service": {"Kind": "mesh-gateway", "Service": "border", "Port": 8443}}`)
+	c.await(request{method: "GET", target: "/v1/internal/federation-states"}.as(c.tokenWith("`operator:read`")), "border")
+	c.get("/v1/internal/federation-state/dc1", "/v1/internal/federation-states", "/v1/internal/federation-states/mesh-gateways")
+	c.do("DELETE /v1/operator/federation-state/dc2")
 }
 
 func (c *contract) tokensAndPolicies() {

@@ -31,7 +31,7 @@ var authzOpen = map[string]string{
 	"Catalog.ListDatacenters":          "public in Consul",
 	"ConnectCA.Roots":                  "root certificates are public",
 	"Coordinate.ListDatacenters":       "public in Consul",
-	"FederationState.Apply":            "stores and returns nothing",
+	"FederationState.Apply":            "stores nothing without gateway federation; see TestStoredFederationStates",
 	"Internal.ExportedPeeredServices":  "always empty",
 	"Internal.ExportedServicesForPeer": "always empty",
 	"Internal.PeeredUpstreams":         "always empty",

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/agent/server"
+	"lictor/internal/federationstate"
 	"lictor/internal/rpc"
 	"lictor/internal/test/integration/testcluster"
 	"lictor/internal/view"
@@ -30,7 +31,10 @@ func queryTypes() map[string]rpc.Types {
 	views := view.New(view.Config{})
 	defer views.Stop()
 	server.DeclareQueries(views)
-	return views.Types()
+	types := views.Types()
+	delete(types, federationstate.ListQuery.Name) // both fail without gateway federation, and read only their table
+	delete(types, federationstate.GatewaysQuery.Name)
+	return types
 }
 
 // openWatches streams each query with all arguments that the server accepts.
