@@ -24,7 +24,7 @@ type consulClients struct {
 }
 
 // versionAt implements consulwire.Adapter.ClientVersion. A caller that does not connect from its advertised address, as behind
-// NAT, counts as the oldest client.
+// NAT, counts as the oldest client. A caller behind a mesh gateway is a server.
 func (c *consulClients) versionAt(source string) consulversion.Version {
 	if rpc.IsGatewayPeer(source) {
 		return consulversion.Version{}

@@ -52,3 +52,10 @@ func TestCertCreateWarnsIfTheCAExpiresFirst(t *testing.T) {
 		t.Errorf("beyond the CA's lifetime, got %q", got)
 	}
 }
+
+func TestCertCreateAddsTheNodesServerName(t *testing.T) {
+	leaf, err := (&certOptions{kind: "server", datacenter: "dc2", domain: "consul", node: "s1", days: 1}).leaf()
+	if err != nil || !slices.Contains(leaf.Names, "s1.server.dc2.consul") || !slices.Contains(leaf.Names, "server.dc2.consul") {
+		t.Errorf("got %q, %v", leaf.Names, err)
+	}
+}
