@@ -62,13 +62,13 @@ type Change struct {
 
 // Apply fails, and changes nothing, if a state has no datacenter or the table would exceed MaxDatacenters.
 func (c *Change) Apply(tx *state.Tx) (any, error) {
+	if err := c.check(tx); err != nil {
+		return nil, err
+	}
 	for _, datacenter := range c.Deletes {
 		Table.Delete(tx, &State{Datacenter: datacenter})
 	}
 	for _, s := range c.Upserts {
-		if s == nil || s.Datacenter == "" {
-			return nil, rpc.Errorf(rpc.Invalid, "invalid federation state: the datacenter is missing")
-		}
 		row := *s
 		row.CreateIndex, row.ModifyIndex = tx.Index(), tx.Index()
 		if row.PrimaryModifyIndex == 0 {
@@ -79,8 +79,25 @@ func (c *Change) Apply(tx *state.Tx) (any, error) {
 		}
 		Table.Insert(tx, &row)
 	}
-	if len(slices.Collect(Table.All(tx))) > MaxDatacenters {
-		return nil, rpc.Errorf(rpc.Invalid, "cannot store the federation states of more than %d datacenters", MaxDatacenters)
-	}
 	return nil, nil
+}
+
+func (c *Change) check(tx *state.Tx) error {
+	after := map[string]bool{}
+	for s := range Table.All(tx) {
+		after[state.FoldKey(s.Datacenter)] = true
+	}
+	for _, datacenter := range c.Deletes {
+		delete(after, state.FoldKey(datacenter))
+	}
+	for _, s := range c.Upserts {
+		if s == nil || s.Datacenter == "" {
+			return rpc.Errorf(rpc.Invalid, "invalid federation state: the datacenter is missing")
+		}
+		after[state.FoldKey(s.Datacenter)] = true
+	}
+	if len(after) > MaxDatacenters {
+		return rpc.Errorf(rpc.Invalid, "cannot store the federation states of more than %d datacenters", MaxDatacenters)
+	}
+	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"lictor/catalog/preparedquery"
 	"lictor/catalog/timeline"
 	"lictor/internal/enrollment"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
@@ -105,6 +106,8 @@ func clearComputedFields(cmd state.Command) {
 		c.Peering.PeerMesh = false
 	case *clusterreg.Register:
 		c.Instance.Connect.PeerMeta = nil
+	case *federationstate.Change:
+		c.Upserts[0].MeshGateways[0].Service.Connect.PeerMeta = nil
 	case *catalog.Register, *txn.Apply:
 		instanceOf(c).Connect.PeerMeta = nil
 	}
