@@ -8,7 +8,7 @@ import (
 // Federate configures WAN federation.
 type Federate struct {
 	Primary          string        `config:"primary_datacenter" debug:"PrimaryDatacenter"`              // authoritative datacenter for ACLs and config entries; defaults to this one
-	Gateways         []string      `config:"primary_gateways" debug:"PrimaryGateways"`                  // mesh gateways of the primary datacenter
+	Gateways         []string      `config:"primary_gateways" debug:"PrimaryGateways"`                  // in a secondary datacenter: HOST:PORT of the primary's mesh gateways
 	GatewaysInterval time.Duration `config:"primary_gateways_interval" debug:"PrimaryGatewaysInterval"` // interval between attempts to reach the primary gateways
 	RetryJoin        []string      `config:"retry_join_wan" debug:"RetryJoinWAN"`                       // WAN servers to join at startup and after outages
 	RetryInterval    time.Duration `config:"retry_interval_wan" debug:"RetryJoinIntervalWAN"`           // interval between join attempts; the first retries are faster
@@ -42,10 +42,37 @@ func (f *Federate) check(r *report, c *Config) {
 	}
 }
 
-// WantsGatewayFederation reports whether connect.enable_mesh_gateway_wan_federation is set on a server that can use it.
+// GatewayFederationKey is the key that asks for WAN federation through mesh gateways.
+const GatewayFederationKey = "connect.enable_mesh_gateway_wan_federation"
+
+// WantsGatewayFederation reports whether GatewayFederationKey is set on a server that can use it.
 // The key takes effect only once the datacenter uses the server feature.
 func (c *Config) WantsGatewayFederation() bool {
 	return c.Mesh.Connect.WANGateways && c.gatewayFederationObstacle() == ""
+}
+
+// DependsOnPrimaryGateways reports whether this server of a secondary datacenter is configured to reach the primary through its gateways.
+func (c *Config) DependsOnPrimaryGateways() bool {
+	return c.WantsGatewayFederation() && c.Primary() != "" && len(c.Federate.Gateways) > 0
+}
+
+// checkGatewayFederation only warns: a federation whose servers connect directly may have leftover keys, and must still start.
+func (c *Config) checkGatewayFederation(r *report) {
+	obstacle := c.gatewayFederationObstacle()
+	if c.Mesh.Connect.WANGateways && obstacle != "" {
+		r.warnKey(GatewayFederationKey, "has no effect: %s", obstacle)
+	}
+	switch {
+	case len(c.Federate.Gateways) == 0:
+	case !c.Mesh.Connect.WANGateways:
+		r.warnKey("primary_gateways", "has no effect without %s", GatewayFederationKey)
+	case obstacle != "":
+		r.warnKey("primary_gateways", "has no effect: %s", obstacle)
+	case c.Primary() == "":
+		r.warnKey("primary_gateways", "has no effect in the primary datacenter")
+	default:
+		c.Federate.Gateways = joinAddresses(r, "primary_gateways", c.Federate.Gateways)
+	}
 }
 
 // gatewayFederationObstacle returns why this agent cannot federate through mesh gateways, or "".
@@ -62,7 +89,7 @@ func (c *Config) gatewayFederationObstacle() string {
 	case len(c.Federate.RetryJoin) > 0:
 		return "retry_join_wan is set, so the servers connect directly"
 	case !c.TLS.InternalRPC.hasCA() || c.TLS.InternalRPC.CertFile == "":
-		return "it needs tls.internal_rpc.ca_file or ca_path, cert_file and key_file"
+		return "gateway federation needs tls.internal_rpc.ca_file or ca_path, cert_file and key_file"
 	}
 	return ""
 }

@@ -329,6 +329,7 @@ func (l *Loaded) finish(r *report, o Options) {
 	warnServerServiceID(r, c)
 	c.Network.complete(r, c.Server.Server)
 	c.Enrollment.check(r, c)
+	c.checkGatewayFederation(r)
 	d := newDetector(r, c, o)
 	serveAdvertised := c.Enrollment.Enabled && !c.Enrollment.InPlace && !r.isSet("client_addr")
 	(&resolver{report: r, detector: d, serveAdvertised: serveAdvertised}).resolve(&c.Network, c.Server.Server)

@@ -27,7 +27,7 @@ type Connect struct {
 	Dataplane    bool           `config:"enable_dataplane"`                                                                  // on a server: serve consul-dataplane on the gRPC ports, including its login and DNS; true in the chart of consul-k8s
 	CAProvider   string         `config:"ca_provider" debug:"ConnectCAProvider"`                                             // provider of a new CA: consul or vault
 	CAConfig     map[string]any `config:"ca_config" debug:"ConnectCAConfig,secret"`                                          // settings of a new CA; ignored once the CA exists
-	WANGateways  bool           `config:"enable_mesh_gateway_wan_federation" debug:"ConnectMeshGatewayWANFederationEnabled"` // reach other datacenters through gateways only
+	WANGateways  bool           `config:"enable_mesh_gateway_wan_federation" debug:"ConnectMeshGatewayWANFederationEnabled"` // on a server: reach other datacenters through mesh gateways; an existing datacenter also needs `lictor operator gateway-federation enable`
 	DeregisterIn time.Duration  `config:"default_deregister_critical_service_after"`                                         // time before critical gateways and proxies are deregistered
 	TestSpread   time.Duration  `config:"test_ca_leaf_root_change_spread"`                                                   // for tests: period over which leaf certificates are renewed after root rotation
 
