@@ -16,6 +16,7 @@ const (
 	bootstrapGrace = 10 * time.Second // how long a new secondary waits for the primary before it creates its own root
 	minRetry       = 200 * time.Millisecond
 	maxRetry       = 30 * time.Second
+	maxAwaitRetry  = 5 * time.Second  // replaces maxRetry while a secondary has no CA and waits for the primary
 	primaryTimeout = 2 * time.Minute  // limits one blocking query and the signing request after it
 	warnInterval   = 10 * time.Minute // between identical warnings
 	checkInterval  = time.Minute      // between checks of a primary datacenter's intermediate
@@ -29,13 +30,16 @@ type PrimaryClient interface {
 }
 
 // A Renewer is the leader task that starts Vault as the provider, and obtains and renews a datacenter's intermediate certificate.
-// All fields are required.
+// All fields but AwaitPrimary are required.
 type Renewer struct {
 	CA        *Service
 	Bootstrap *Bootstrap
 	Primary   PrimaryClient
 	Supported func(feature string) error // fails if a server of this datacenter lacks the feature
 	Logger    *slog.Logger
+
+	// AwaitPrimary keeps a secondary datacenter from creating its own root. Without the primary, it would lack the intentions too.
+	AwaitPrimary bool
 }
 
 // Run blocks until ctx ends.
@@ -45,7 +49,11 @@ func (r *Renewer) Run(ctx context.Context) {
 		r.runPrimary(ctx)
 		return
 	}
-	r.initialize(ctx)
+	if r.AwaitPrimary {
+		r.awaitPrimary(ctx)
+	} else {
+		r.initialize(ctx)
+	}
 	var index uint64
 	warnings := ratelimit.NewThrottle(warnInterval)
 	backoff := retry.Backoff{Min: minRetry, Max: maxRetry}
@@ -62,7 +70,11 @@ func (r *Renewer) Run(ctx context.Context) {
 			r.Logger.Warn("failed to sync the CA with the primary datacenter; signing continues with the current certificate",
 				"primary", r.CA.Primary, "error", err)
 		}
-		r.ensureRoot(ctx)
+		if r.AwaitPrimary { // a restore can remove the CA
+			r.awaitPrimary(ctx)
+		} else {
+			r.ensureRoot(ctx)
+		}
 		index = 0
 	}
 }
@@ -152,6 +164,25 @@ func (r *Renewer) initialize(ctx context.Context) {
 			r.ensureRoot(ctx)
 			return
 		}
+	}
+}
+
+// awaitPrimary blocks until the datacenter has a CA, or ctx ends.
+func (r *Renewer) awaitPrimary(ctx context.Context) {
+	warnings := ratelimit.NewThrottle(warnInterval)
+	backoff := retry.Backoff{Min: minRetry, Max: maxAwaitRetry}
+	for r.issuer() == nil {
+		_, err := r.sync(ctx, 0)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		if r.CA.failedToStart(err) {
+			r.logStartError(warnings, err)
+		} else if warnings.Allow(err.Error()) {
+			r.Logger.Warn("no mesh certificates are issued until the primary datacenter is reached through primary_gateways and signs this datacenter's CA",
+				"primary", r.CA.Primary, "error", err)
+		}
+		retry.Wait(ctx, nil, backoff.Next())
 	}
 }
 

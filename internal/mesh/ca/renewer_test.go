@@ -159,6 +159,39 @@ func TestMoveToPrimaryRoot(t *testing.T) {
 	})
 }
 
+func TestSecondaryAwaitsPrimary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		primary, secondary := newPrimary(t, nil), newDatacenter(t, "dc1")
+		b, err := ca.ParseBootstrap(nil)
+		noError(t, err)
+		run := func(d time.Duration) string {
+			var log strings.Builder
+			ctx, cancel := context.WithTimeout(t.Context(), d)
+			defer cancel()
+			logger := slog.New(slog.NewTextHandler(&log, nil))
+			(&ca.Renewer{CA: secondary.ca, Bootstrap: b, Primary: primary, Supported: secondary.supported, Logger: logger, AwaitPrimary: true}).Run(ctx)
+			return log.String()
+		}
+		primary.down.Store(true)
+		if log := run(5 * time.Minute); strings.Count(log, "no mesh certificates are issued until") != 1 || !strings.Contains(log, "unreachable") {
+			t.Errorf("the log does not say once what the secondary waits for: %s", log)
+		}
+		if _, err := secondary.sign(primary.roots().TrustDomain); err == nil || len(secondary.roots().Roots) > 0 {
+			t.Fatalf("the secondary has a CA without its primary: %v, %v", secondary.roots(), err)
+		}
+
+		time.AfterFunc(time.Minute, func() { primary.down.Store(false) })
+		run(time.Minute + 10*time.Second)
+		noError(t, verifyLeaf(secondary.leaf(), primary.roots()))
+
+		primary.down.Store(true)
+		if log := run(5 * time.Minute); strings.Contains(log, "no mesh certificates") {
+			t.Errorf("a secondary with a CA waits: %s", log)
+		}
+		noError(t, verifyLeaf(secondary.leaf(), primary.roots()))
+	})
+}
+
 func TestIntermediateRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		primary, secondary := newPrimary(t, map[string]any{"leaf_cert_ttl": "1h", "intermediate_cert_ttl": "3h"}), newDatacenter(t, "dc1")
