@@ -232,6 +232,7 @@ func validRequests(session, query string) map[string]struct{ path, body string }
 		"GET /v1/operator/autopilot/health":           {"", ""},
 		"GET /v1/operator/upgrade":                    {"", ""},
 		"POST /v1/operator/upgrade/finalize":          {"", ""},
+		"POST /v1/operator/gateway-federation/enable": {"", ""},
 		"GET /v1/operator/autopilot/state":            {"", ""},
 		"DELETE /v1/operator/raft/peer":               {"?id=x", ""},
 		"POST /v1/operator/accept-source":             {"?source=dc2", ""},
@@ -556,6 +557,7 @@ func TestEveryMethodChecksACLs(t *testing.T) {
 	add(method(autopilot.StateMethod, struct{}{}))
 	add(method(raftstore.UpgradeStatusMethod, struct{}{}))
 	add(method(raftstore.FinalizeUpgradeMethod, struct{}{}))
+	add(method(federationstate.EnableMethod, struct{}{}))
 	add(method(gossip.KeyringMethod, gossip.KeyringRequest{Operation: gossip.ListKeys}))
 	add(method(top.Method, top.Query{}))
 	add(method(manager.SetMethod, manager.Set{Quota: quota.Quota{Name: "q", MaxKeys: 1 << 20}}))

@@ -258,6 +258,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, autopilot.StateMethod, struct{}{}, operator("read", ""))
 	addMethod(d, raftstore.UpgradeStatusMethod, struct{}{}, operator("read", ""))
 	addMethod(d, raftstore.FinalizeUpgradeMethod, struct{}{}, operator("write", ""))
+	addMethod(d, federationstate.EnableMethod, struct{}{}, operator("write", "is not set, or has no effect"))
 	addMethod(d, autopilot.GetConfigMethod, state.ReadOptions{}, operator("read", ""))
 	addMethod(d, autopilot.SetConfigMethod, autopilot.SetConfig{Config: autopilot.DefaultConfig()}, operator("write", ""))
 	addMethod(d, replicator.AcceptMethod, replicator.AcceptRequest{Source: "dc2"}, operator("write", "no replication from"))

@@ -225,6 +225,13 @@ func operatorRoutes(s *Server) []route {
 			Params:     []spec.Param{spec.String("source", "The datacenter to replicate from. Required.")},
 			Response:   replicator.Accepted{},
 		})),
+		on("/v1/operator/gateway-federation/enable", bind(post, h.enableGatewayFederation, spec.Operation{
+			Summary: "Let `connect.enable_mesh_gateway_wan_federation` take effect in a datacenter that was not founded with it. " +
+				"This [ends rollback](../operations/upgrade.md#what-ends-rollback) to 0.9.0. Returns 400 if a server is down, is not upgraded or lacks the key.",
+			Permission: "`operator:write`.",
+			Features:   spec.Datacenter,
+			Response:   true,
+		})),
 		on("/v1/operator/upgrade", bind(get, h.upgradeStatus, spec.Operation{
 			Summary:    "Read the [upgrade status](../operations/upgrade.md): each server's release, the features in use and those that await finalization.",
 			Permission: "`operator:read`.",

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 
+	"lictor/internal/federationstate"
 	"lictor/internal/rpc"
 	"lictor/raftstore"
 )
@@ -30,4 +31,16 @@ func (h operatorHandler) callUpgrade(r *http.Request, method rpc.Method[struct{}
 	status.Features = append([]raftstore.UsedFeature{}, status.Features...)
 	status.Pending = append([]string{}, status.Pending...)
 	return status, nil
+}
+
+// enableGatewayFederation handles POST /v1/operator/gateway-federation/enable.
+func (h operatorHandler) enableGatewayFederation(_ http.ResponseWriter, r *http.Request) (any, error) {
+	_, err := call(h.Server, r, federationstate.EnableMethod, &struct{}{})
+	if rpc.IsUnknown(err) {
+		return nil, rpc.Errorf(rpc.Invalid, "cannot enable WAN federation through mesh gateways: a server runs a release before 0.10.0; upgrade or remove it first")
+	}
+	if err != nil {
+		return nil, err
+	}
+	return true, nil
 }

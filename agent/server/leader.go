@@ -83,6 +83,7 @@ func (l *leaderLoop) tasks() []leaderTask {
 		{"announce the leader", l.announce},
 		{"run autopilot", l.runAutopilot},
 		{"compare the servers' settings", l.services.autopilot.LogDifferences},
+		{"warn of gateway federation keys without effect", l.warnOfGatewayKeys},
 		{"verify replicas", l.services.verify.Schedule},
 		{"reap tombstones", l.reapTombstones},
 		{"write network coordinates", l.services.coordinate.Batcher.Run},
@@ -147,6 +148,10 @@ func (l *leaderLoop) establish(ctx context.Context) error {
 	}
 	if err := l.services.upgrade.FinalizeNewCluster(ctx); err != nil {
 		l.log.Error("failed to finalize the new cluster", "error", err)
+		return err
+	}
+	if err := l.foundGatewayFederation(ctx); err != nil {
+		l.log.Error("failed to enable WAN federation through mesh gateways", "error", err)
 		return err
 	}
 	if err := l.startHealthHistory(ctx); err != nil {

@@ -184,6 +184,7 @@ func (s *services) registerMethods(r *rpc.Registry[acl.Authorizer]) {
 	rpc.Handle(r, raftstore.TransferLeaderMethod, s.raft.TransferLeader)
 	rpc.Handle(r, raftstore.UpgradeStatusMethod, s.upgrade.Status)
 	rpc.Handle(r, raftstore.FinalizeUpgradeMethod, s.upgrade.Finalize)
+	rpc.Handle(r, federationstate.EnableMethod, s.enableGatewayFederation)
 	rpc.Handle(r, autopilot.GetConfigMethod, s.autopilot.GetConfig)
 	rpc.Handle(r, autopilot.SetConfigMethod, s.autopilot.SetConfig)
 	rpc.Handle(r, autopilot.StateMethod, s.autopilot.State)

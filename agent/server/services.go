@@ -58,7 +58,7 @@ func (s *Server) newServices(node *raftstore.Node) *services {
 	peerings, peerStreams := s.newPeering(features)
 	pilot := &autopilot.Service{Node: node, Features: features, Members: s.autopilotMembers, FetchStats: func(ctx context.Context, m raftstore.Member) (raftstore.LogStats, error) {
 		return logStats(ctx, s.Router, rpc.Target{ID: m.ID, Address: m.Address})
-	}, ForceLeave: s.forceLeaveServer, CallServer: s.Router.CallServer, Settings: func() map[string]string { return sharedSettings(s.Current()) },
+	}, ForceLeave: s.forceLeaveServer, CallServer: s.Router.CallServer, Settings: s.reportedSettings,
 		SigningError: func() string { return signingError(caService) }}
 	binder := routebinding.New(node, s.Log.With("module", "agent.server"))
 	registrations := s.newClusterRegistration(entries)

@@ -255,6 +255,11 @@ func commands() []cli.Command {
 			Example: "lictor operator autopilot set-config -cleanup-dead-servers=false", New: operator.NewAutopilotSetConfig, Confirms: true},
 		{Name: "operator autopilot state", Args: "[flags]", About: "Show server health and failure tolerance.",
 			Example: "lictor operator autopilot state -format=json", New: operator.NewAutopilotState},
+		{Name: "operator gateway-federation", About: "Manage WAN federation through mesh gateways."},
+		{Name: "operator gateway-federation enable", Args: "[flags]", About: "Let connect.enable_mesh_gateway_wan_federation take effect " +
+			"in a datacenter that was not founded with it. Every server must be running, and have that key. " +
+			"This cannot be undone: releases before 0.10.0 can no longer run as servers of the datacenter.",
+			Example: "lictor operator gateway-federation enable", New: operator.NewGatewayFederationEnable, Confirms: true},
 		{Name: "operator kv-replication", Args: "[flags]", About: "Show the status and lag of KV replication from other datacenters. The exit code is 1 if replication is failing for any prefix.", Example: "lictor operator kv-replication -format=json", New: operator.NewKVReplication},
 		{Name: "operator raft", About: "Inspect and change the Raft configuration."},
 		{Name: "operator raft list-peers", Args: "[flags]", About: "List Raft peers.", Example: "lictor operator raft list-peers", New: operator.NewRaftListPeers},

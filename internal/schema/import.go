@@ -12,6 +12,7 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
@@ -104,6 +105,9 @@ func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Impo
 		Imported: raftstore.Imported{Index: tx.Index(), TakenOver: map[string]int{}, NotSupported: map[string]int{}},
 		warnings: map[warningGroup]int{},
 		indexes:  indexImporter{saved: consulsnap.Indexes{}, altered: map[string]bool{}},
+	}
+	if err := federationstate.KeepEnabled(tx, current); err != nil {
+		return nil, err
 	}
 	var authority ca.Importer
 	var intentions configentry.IntentionImporter

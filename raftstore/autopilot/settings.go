@@ -132,6 +132,18 @@ func (c Comparison) Unknown() []string {
 	return names
 }
 
+// Lacking returns the sorted names of the responding servers that do not have this value of a setting.
+func (c Comparison) Lacking(key, value string) []string {
+	var names []string
+	for _, x := range c.servers {
+		if x.err == nil && x.values[key] != value {
+			names = append(names, x.name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
 // SigningErrors returns why servers cannot sign mesh certificates, by node name.
 func (c Comparison) SigningErrors() map[string]string {
 	var reasons map[string]string

@@ -18,6 +18,13 @@ func notesOf0100() []area {
 				"If you export `*` to a peering with mesh traffic, delete the resolvers, routers and splitters of names that the peer should not see. " +
 					"Such a name is now exported without instances too, and counts toward the peer's limit of 10,000 names."},
 		}},
+		{"WAN federation", []note{
+			// A predicate would change the exit code for a federation that works with leftover keys, and needs no action.
+			{"gateway-federation", after, nil,
+				"If your servers set `connect.enable_mesh_gateway_wan_federation` and should federate through mesh gateways, " +
+					"run `lictor operator gateway-federation enable` in each datacenter. " +
+					"That [ends rollback](docs/operations/upgrade.md#what-ends-rollback) to 0.9.0. Until then, the key and `primary_gateways` only warn."},
+		}},
 		{"Kubernetes", []note{
 			// An agent shows neither the chart's values, nor whether peering.enabled and peering.mesh_by_default were set.
 			{"consul-k8s-peer-mesh", before, nil,

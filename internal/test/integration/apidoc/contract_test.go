@@ -27,6 +27,7 @@ var unexercised = map[string]string{
 	"PUT /v1/operator/cluster/datacenter/retire":  "needs a second datacenter; only its permission and its error are checked",
 	"PUT /v1/operator/cluster/datacenter/promote": "needs a federation; only its permission and its error are checked",
 	"PUT /v1/operator/cluster/rotate-wan-key":     "needs a federation; only its permission and its error are checked",
+	"POST /v1/operator/gateway-federation/enable": "needs a datacenter with server certificates; only its permission and its error are checked",
 	"POST /v1/operator/accept-source":             "needs a rebuilt datacenter; only its permission and its error are checked",
 }
 

@@ -328,6 +328,7 @@ func (c *contract) operator() {
 		"/v1/operator/usage?global", "/v1/operator/top?sort=writes&limit=3", "/v1/operator/server-checks", "/v1/operator/quota", "/v1/operator/quota/app",
 		"/v1/operator/verify", "/v1/operator/kv-replication", "/v1/operator/gateway-federation", "/v1/operator/upgrade")
 	c.do("DELETE /v1/operator/quota/app")
+	c.expect(http.StatusBadRequest, c.request("POST /v1/operator/gateway-federation/enable"))
 	c.expect(http.StatusBadRequest, c.request("POST /v1/operator/accept-source?source=dc2"))
 	c.expect(http.StatusInternalServerError, c.request("DELETE /v1/operator/raft/peer?id=unknown"))
 	c.expect(http.StatusInternalServerError, c.request("POST /v1/operator/raft/transfer-leader"))
