@@ -43,7 +43,28 @@ func Import(tx *state.Tx, f consulsnap.Fields) error {
 	return nil
 }
 
-func importInstance(tx *state.Tx, node string, f consulsnap.Fields) error {
+// DecodeSavedEntry decodes a node, instance and checks that a Consul snapshot holds outside its catalog.
+func DecodeSavedEntry(f consulsnap.Fields) (*Entry, error) {
+	e := &Entry{Node: &Node{}}
+	err := f.Struct("Node").Into(e.Node)
+	if err != nil {
+		return nil, err
+	}
+	if e.Service, err = decodeSavedInstance(e.Node.Node, f.Struct("Service")); err != nil {
+		return nil, err
+	}
+	e.Service.Node = e.Node.Node
+	for _, saved := range f.Structs("Checks") {
+		c, err := decodeSavedCheck(e.Node.Node, saved)
+		if err != nil {
+			return nil, err
+		}
+		e.Checks = append(e.Checks, c)
+	}
+	return e, nil
+}
+
+func decodeSavedInstance(node string, f consulsnap.Fields) (*Instance, error) {
 	if connect := f.Struct("Connect"); connect != nil {
 		delete(connect, "SidecarService") // has no effect in the catalog
 	}
@@ -54,29 +75,45 @@ func importInstance(tx *state.Tx, node string, f consulsnap.Fields) error {
 	}
 	i := &Instance{}
 	if err := f.Into(i); err != nil {
-		return err
+		return nil, err
 	}
 	if i.ID == "" || i.Service == "" {
-		return fmt.Errorf("%w: service on node %q has no name", consulsnap.ErrDamaged, node)
+		return nil, fmt.Errorf("%w: service on node %q has no name", consulsnap.ErrDamaged, node)
 	}
 	i.Proxy.dropEmptyFields()
 	i.NormalizePorts()
+	return i, nil
+}
+
+func importInstance(tx *state.Tx, node string, f consulsnap.Fields) error {
+	i, err := decodeSavedInstance(node, f)
+	if err != nil {
+		return err
+	}
 	row := *PutInstance(tx, node, i)
 	row.CreateIndex, row.ModifyIndex = i.CreateIndex, i.ModifyIndex
 	instances.Insert(tx, &row)
 	return nil
 }
 
-func importCheck(tx *state.Tx, node string, f consulsnap.Fields) error {
+func decodeSavedCheck(node string, f consulsnap.Fields) (*Check, error) {
 	if definition := f.Struct("Definition"); definition != nil {
 		definition["H2PingUseTLS"] = definition.Bool("H2PingUseTLS") // omitted means false here, and true in JSON
 	}
 	c := &Check{}
 	if err := f.Into(c); err != nil {
-		return err
+		return nil, err
 	}
 	if c.CheckID == "" {
-		return fmt.Errorf("%w: check on node %q has no name", consulsnap.ErrDamaged, node)
+		return nil, fmt.Errorf("%w: check on node %q has no name", consulsnap.ErrDamaged, node)
+	}
+	return c, nil
+}
+
+func importCheck(tx *state.Tx, node string, f consulsnap.Fields) error {
+	c, err := decodeSavedCheck(node, f)
+	if err != nil {
+		return err
 	}
 	if err := c.RequireService(tx, node); err != nil {
 		return fmt.Errorf("%w: %w", consulsnap.ErrDamaged, err)

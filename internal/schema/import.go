@@ -112,6 +112,9 @@ func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Impo
 	var authority ca.Importer
 	var intentions configentry.IntentionImporter
 	importers := newImporters(&authority, &intentions, &report.indexes)
+	if federationstate.Enabled(tx) { // every Consul datacenter has federation states, whether or not it needs them
+		importers[consulsnap.FederationState] = federationstate.Import
+	}
 	for {
 		row, err := in.Next()
 		if errors.Is(err, io.EOF) {

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/snapshot"
@@ -228,6 +230,25 @@ func TestImportDoesNotWarnOfFederationStates(t *testing.T) {
 	_, warnings := importSaved(t, federation("dc1", nil), federation("dc2", []any{savedFields{}}))
 	if warnings != "" {
 		t.Errorf("warnings %q", warnings)
+	}
+}
+
+func TestImportDropsInvalidFederationState(t *testing.T) {
+	db, err := state.Open(Tables()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	tx := db.Write(9)
+	for name, saved := range map[string]consulsnap.Fields{
+		"no state":      nil,
+		"datacenter":    {"Datacenter": "*"},
+		"timestamp":     {"Datacenter": "dc2", "UpdatedAt": "x"},
+		"empty gateway": {"Datacenter": "dc2", "MeshGateways": []any{consulsnap.Fields{}}},
+	} {
+		err := federationstate.Import(tx, consulsnap.Fields{"State": saved})
+		if states, _ := federationstate.All(tx); !errors.Is(err, consulsnap.ErrChanged) || len(states) > 0 {
+			t.Errorf("%s: got %v and %d states, want a warning and none", name, err, len(states))
+		}
 	}
 }
 

@@ -40,6 +40,7 @@ var templates = map[string]Version{"builtin/api-gateway": v1(17, 2), "builtin/no
 // Features of the catalog and prepared queries.
 var (
 	Gateways           = Feature{"an ingress or terminating gateway", v1(8, 0)}
+	FederationStates   = Feature{"a federation state", v1(8, 0)}
 	IngressQueries     = Feature{"an ingress query", v1(8, 0)}
 	SocketPaths        = Feature{"a service with a socket path", v1(10, 0)}
 	TransparentProxy   = Feature{"a transparent proxy", v1(10, 0)}

@@ -99,6 +99,7 @@ func (e *Export) writeRows(src *source) error {
 	src.writeAutopilot(tail)
 	src.writeCA(tail)
 	src.writeConfigEntries(tail)
+	src.writeFederationStates(tail)
 	src.writeMetadata(tail)
 	src.writeIndexes(tail)
 

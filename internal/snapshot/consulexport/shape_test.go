@@ -3,6 +3,7 @@ package consulexport
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path"
 	"reflect"
@@ -17,6 +18,7 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/session"
@@ -68,6 +70,7 @@ func fullState() []byte {
 		{"acl-tokens", &aclstore.Token{}}, {"acl-policies", &aclstore.Policy{}}, {"acl-roles", &aclstore.Role{}},
 		{"acl-auth-methods", &aclstore.AuthMethod{}}, {"acl-binding-rules", &aclstore.BindingRule{}}, {"acl-begun", &aclstore.BootstrapState{}},
 		{"connect-ca-roots", &ca.Root{}}, {"connect-ca-authority", &ca.Authority{}}, {"connect-ca-settings", &ca.Settings{}},
+		{"federation-states", &federationstate.State{}},
 	}
 	for _, r := range rows {
 		fill(reflect.ValueOf(r.row).Elem())
@@ -168,11 +171,17 @@ func TestEveryFieldHasConsulsNameAndType(t *testing.T) {
 	consul, _ := export(t, fullState())
 	exported.addRows(consul)
 	for at := range recorded {
-		if !strings.Contains(at, "/") && exported[at] == "" && at != "ChunkingState" && at != "FederationState" {
+		if !strings.Contains(at, "/") && exported[at] == "" && at != "ChunkingState" {
 			t.Errorf("no row of kind %s is exported", at)
 		}
 	}
+	// The recorded federation states have no gateways. Those consist of the catalog's structs.
+	const gateway = "FederationState/State/MeshGateways"
+	maps.Copy(recorded, shape{gateway: "list", gateway + "/*": "map", gateway + "/*/Checks": "list"})
+	inCatalog := strings.NewReplacer(gateway+"/*/Node/Meta", "Register/NodeMeta", gateway+"/*/Node", "Register",
+		gateway+"/*/Service", "Register/Service", gateway+"/*/Checks/*", "Register/Check")
 	for at, got := range exported {
+		at = inCatalog.Replace(at)
 		want, named := recorded[at]
 		if !named && recorded[path.Dir(at)] == "map" && path.Base(at) != "*" {
 			t.Errorf("%s: the recorded struct has no such field", at)

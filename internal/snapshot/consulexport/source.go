@@ -12,6 +12,7 @@ import (
 	"lictor/catalog/coordinate"
 	"lictor/catalog/preparedquery"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
@@ -34,6 +35,7 @@ type source struct {
 	sessions    []*session.Session
 	queries     []*preparedquery.Query
 	entries     []*configentry.Entry
+	federation  []*federationstate.State
 	autopilot   *autopilot.Config
 
 	tokens       []*aclstore.Token
@@ -68,6 +70,7 @@ func (s *source) handlers(out *encoder) map[string]rowHandler {
 		"sessions":             collect(&s.sessions),
 		"prepared-queries":     collect(&s.queries),
 		"config-entries":       collect(&s.entries),
+		"federation-states":    collect(&s.federation),
 		"autopilot-config":     single(&s.autopilot),
 		"acl-tokens":           collect(&s.tokens),
 		"acl-policies":         collect(&s.policies),
