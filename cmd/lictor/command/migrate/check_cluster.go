@@ -90,7 +90,7 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 	k.checkVersions()
 	k.checkStrictPermissions()
 	reportNames(k.block, legacyACLs, "Servers are in legacy ACL mode", "Finish the upgrade to the ACL system of Consul 1.4.")
-	reportNames(k.block, gatewayFederation, "Servers federate through mesh gateways", gatewayFederationRemedy)
+	k.checkGatewayFederation(gatewayFederation)
 	reportNames(k.warn, failed, "Agents have failed", "Restart or force-leave them. Nodes that do not rejoin after the cutover are deregistered.")
 	return nil
 }

@@ -9,10 +9,7 @@ import (
 )
 
 // blockingKeys have no effect in Lictor, but a cluster that sets them depends on them. The values are the remedies.
-var blockingKeys = map[string]string{
-	"connect.enable_mesh_gateway_wan_federation": gatewayFederationRemedy, "primary_gateways": gatewayFederationRemedy,
-	"segment": segmentRemedy, "segments": segmentRemedy,
-}
+var blockingKeys = map[string]string{"segment": segmentRemedy, "segments": segmentRemedy}
 
 const segmentRemedy = "Stop using this feature in Consul, then remove the key."
 

@@ -13,12 +13,6 @@ const peeringRemedy = "Lictor peers only with Lictor, so all connected peers mus
 	"Run consul peering delete, migrate the clusters and all their agents, then peer them again under the same names, with -mesh for mesh traffic. " +
 	"Config entries carry over, but imported virtual IPs change. See docs/reference/migration.md#cluster-peerings."
 
-const gatewayFederationRemedy = "Federate the servers directly while still on Consul; service traffic can stay on the gateways. " +
-	"1. Open ports 8300 and 8302 between all servers, with advertise_addr_wan behind NAT. " +
-	"2. In each secondary, replace primary_gateways and connect.enable_mesh_gateway_wan_federation with retry_join_wan, and restart. " +
-	"3. In the primary, remove the latter key and restart. Drop -expose-servers from all gateways. " +
-	"See docs/reference/migration.md#federation-through-mesh-gateways."
-
 // peerDenies finds the local "*" denies of a cluster that exports to peers. It reads config entries, which outlast the peerings that
 // must be deleted before a migration.
 type peerDenies struct {

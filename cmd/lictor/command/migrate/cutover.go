@@ -102,7 +102,7 @@ func (c *cutover) run(ctx context.Context) error {
 	} else { // the last Consul server answers stale reads, such as DNS lookups, during the restore
 		steps = append(steps, restoreTargets, stopLastServer)
 	}
-	for _, step := range append(steps, joinWAN, joinClients, retireOldServers, retireFromWAN) {
+	for _, step := range append(steps, joinWAN, joinClients, retireOldServers, awaitGatewayFederation, retireFromWAN) {
 		if err := step(ctx, c); err != nil {
 			return err
 		}

@@ -36,6 +36,7 @@ type serverStatus struct {
 		DataDir           string
 		Bootstrap         bool
 		ReadReplica       bool
+		WANGateways       bool `json:"ConnectMeshGatewayWANFederationEnabled"`
 
 		ACLEnableTokenPersistence *bool // Consul 1.7
 		ACLTokens                 struct{ EnablePersistence *bool }

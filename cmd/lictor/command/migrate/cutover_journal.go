@@ -29,6 +29,8 @@ type journal struct {
 	Primary  string       // the primary datacenter
 	Keyrings keyrings
 
+	WANGateways bool `json:",omitempty"` // the servers federate through mesh gateways
+
 	Leader  string // node ID of the last confirmed leader
 	Term    uint64 // its Raft term
 	LogTerm uint64 // the highest term seen in any server's log

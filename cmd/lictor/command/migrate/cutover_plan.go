@@ -37,6 +37,7 @@ func planCutover(ctx context.Context, c *cutover) error {
 			bootstrapping = append(bootstrapping, status.Config.NodeName)
 		}
 		j.Settings, j.Primary = sharedSettingsOf(status), status.primary()
+		j.WANGateways = j.WANGateways || status.DebugConfig.WANGateways
 		j.Servers = append(j.Servers, &oldServer{Name: status.Config.NodeName, IP: status.Member.Addr, ID: status.Config.NodeID, HTTP: api.address, api: api})
 	}
 	if err := checkRaftPeers(ctx, c); err != nil {
@@ -98,11 +99,15 @@ func findWANPeers(ctx context.Context, c *cutover) error {
 		return err
 	}
 	for _, m := range members {
-		if m.IsServer() && m.State() == "alive" && m.Tags["dc"] != c.journal.Settings.Datacenter {
+		if c.isWANPeer(m) {
 			c.journal.WANPeers = append(c.journal.WANPeers, m.Address())
 		}
 	}
 	return nil
+}
+
+func (c *cutover) isWANPeer(m apiclient.Member) bool {
+	return m.IsServer() && m.State() == "alive" && m.Tags["dc"] != c.journal.Settings.Datacenter
 }
 
 func sharedSettingsOf(s *serverStatus) sharedSettings {

@@ -42,6 +42,9 @@ func probeTargets(ctx context.Context, c *cutover) ([]*serverStatus, error) {
 			err = fmt.Errorf("%s has primary_datacenter %q, but Consul has %q", api.address, status.primary(), c.journal.Primary)
 		case len(c.journal.WANPeers) > 0 && status.Stats.WAN == nil:
 			err = fmt.Errorf("%s has no WAN gossip, but the datacenter is federated: enable ports.serf_wan", api.address)
+		case c.journal.WANGateways && !status.DebugConfig.WANGateways:
+			err = fmt.Errorf("%s lacks connect.enable_mesh_gateway_wan_federation, which Consul has: "+
+				"stop the Lictor servers, %s, and start them with that key", api.address, discardLictorData)
 		default:
 			err = cmp.Or(checkIdentity(c, status), checkTargetKeys(c, status))
 		}
@@ -161,7 +164,26 @@ func sendFinalSnapshot(ctx context.Context, c *cutover, leader *serverAPI) error
 
 // joinWAN joins the other datacenters. It precedes joinClients, because a secondary may need the primary to resolve tokens.
 func joinWAN(ctx context.Context, c *cutover) error {
+	if c.journal.WANGateways { // the peers' addresses are private, and the servers join by themselves
+		return nil
+	}
 	return joinEach(ctx, c, "the other datacenters", c.journal.WANPeers, url.Values{"wan": {"1"}})
+}
+
+// awaitGatewayFederation waits until the servers have joined another datacenter. It follows joinClients, because the mesh gateways
+// learn of the new servers from their agents.
+func awaitGatewayFederation(ctx context.Context, c *cutover) error {
+	if !c.journal.WANGateways || len(c.journal.WANPeers) == 0 {
+		return nil
+	}
+	c.progress("Lictor is serving requests. Waiting for the other datacenters")
+	return c.wait(ctx, "the servers to join through the mesh gateways", func() error {
+		members, err := c.to[0].wanMembers(ctx)
+		if err == nil && !slices.ContainsFunc(members, c.isWANPeer) {
+			err = fmt.Errorf("%s lists no live server of another datacenter: read its log", c.to[0].address)
+		}
+		return err
+	})
 }
 
 func joinClients(ctx context.Context, c *cutover) error {

@@ -95,6 +95,8 @@ func (c comparison) compare(id objectID) (result, reason string) {
 		return resultSame, ""
 	case strings.HasPrefix(id.table, "connect-ca-") && (!inConsul || want.created == importIndex):
 		return "", "" // Lictor generates a CA if the snapshot has no signing key
+	case id.table == "federation-states" && !c.lictor.gatewayFederation:
+		return "", "" // the import skips them
 	case c.restored == 0 && !inConsul:
 		return "", ""
 	case c.restored > 0 && want.modified > c.source && want.modified != importIndex:

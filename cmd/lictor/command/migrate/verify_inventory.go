@@ -14,6 +14,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/apiclient"
+	"lictor/internal/federationstate"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/schema"
 	"lictor/internal/snapshot"
@@ -44,6 +45,7 @@ var objectKinds = map[string]objectKind{
 	"acl-roles":            {label: "ACL role", key: []string{"ID"}, name: []string{"Name"}},
 	"acl-auth-methods":     {label: "ACL auth method", key: []string{"Name"}},
 	"acl-binding-rules":    {label: "ACL binding rule", key: []string{"ID"}},
+	"federation-states":    {label: "federation state", key: []string{"Datacenter"}},
 	"autopilot-config":     {label: "autopilot configuration"},
 	"connect-ca-roots":     {label: "CA root", key: []string{"ID"}},
 	"connect-ca-authority": {label: "CA signing key"},
@@ -94,6 +96,8 @@ type inventory struct {
 	servers     map[string]bool // the nodes that have the service "consul"
 	lockHolders map[string]bool // by session ID
 
+	gatewayFederation bool // the datacenter has that server feature
+
 	proxyNodes, sessionNodes []string // the node of each proxy or gateway, and of each session
 	kubernetesSyncNodes      []string
 	unsupported              unsupportedProxySettings
@@ -143,6 +147,12 @@ func (inv *inventory) importConsul(content io.Reader) error {
 	if err != nil {
 		return err
 	}
+	current := empty.Write(1)
+	// The Lictor servers may have the feature, and would then import the federation states.
+	if _, err := (&raftstore.RequireRelease{Feature: federationstate.Feature, Release: "0.10.0"}).Apply(current); err != nil {
+		return err
+	}
+	current.Commit()
 	r, w := io.Pipe()
 	read := make(chan error, 1)
 	go func() {
@@ -202,6 +212,8 @@ func (inv *inventory) add(table string, row stateRow) error {
 		}
 	case "sessions":
 		inv.sessionNodes = append(inv.sessionNodes, row.join("", "Node"))
+	case "server-features":
+		inv.gatewayFederation = inv.gatewayFederation || row.join("", "Name") == federationstate.Feature
 	case "index":
 		inv.indexes[row.join("", "Name")] = row.index("Index")
 	case "tombstones":

@@ -1,0 +1,58 @@
+package migrate
+
+import (
+	"crypto/x509"
+	"fmt"
+	"os"
+	"slices"
+
+	"lictor/agent/config"
+	"lictor/internal/foundation/tlsconfig"
+)
+
+const gatewayFederationGuide = "See docs/reference/migration.md#federation-through-mesh-gateways."
+
+// checkGatewayFederation checks that a Lictor server can take the place of those that federate through mesh gateways.
+func (k *clusterCheck) checkGatewayFederation(servers []string) {
+	if len(servers) == 0 {
+		return
+	}
+	reportNames(k.warn, servers, "Servers federate through mesh gateways, which Lictor's tests have not run with Consul",
+		"Rehearse the cutover on a copy of the federation. "+gatewayFederationGuide)
+	switch c := k.config; {
+	case c == nil || !c.Server.Server:
+		k.warn("The servers' settings and certificates for federation through mesh gateways were not checked.",
+			"Run the check with the configuration of each Lictor server.")
+	case !c.WantsGatewayFederation():
+		k.block("This server would not federate through mesh gateways, and could not reach the other datacenters.",
+			"Set connect.enable_mesh_gateway_wan_federation, and correct the cause of any warning about that key. "+gatewayFederationGuide)
+	default:
+		if err := checkGatewayCertificate(c); err != nil {
+			k.block(fmt.Sprintf("The server's certificate does not work through mesh gateways: %v.", err),
+				"Issue one with \"lictor tls cert create -server -node NAME\". "+gatewayFederationGuide)
+		}
+	}
+}
+
+// checkGatewayCertificate requires the node's own server name too, which only Consul datacenters verify.
+func checkGatewayCertificate(c *config.Config) error {
+	text, err := os.ReadFile(c.TLS.InternalRPC.CertFile)
+	if err != nil {
+		return err
+	}
+	chain, err := tlsconfig.Parse(text)
+	if err != nil {
+		return err
+	}
+	leaf, name := chain[0], tlsconfig.ServerName(c.Node.Datacenter, c.DNS.Domain)
+	for _, name := range []string{name, c.Node.Name + "." + name} {
+		if leaf.VerifyHostname(name) != nil {
+			return fmt.Errorf("it lacks the name %s", name)
+		}
+	}
+	permits := func(usage x509.ExtKeyUsage) bool { return slices.Contains(leaf.ExtKeyUsage, usage) }
+	if len(leaf.ExtKeyUsage) > 0 && !permits(x509.ExtKeyUsageAny) && (!permits(x509.ExtKeyUsageServerAuth) || !permits(x509.ExtKeyUsageClientAuth)) {
+		return fmt.Errorf("%s must permit both server and client authentication", c.TLS.InternalRPC.CertFile)
+	}
+	return nil
+}

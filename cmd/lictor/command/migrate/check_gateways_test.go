@@ -1,0 +1,118 @@
+package migrate
+
+import (
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
+	"lictor/internal/federationstate"
+	"lictor/internal/foundation/tlsconfig"
+	"lictor/raftstore"
+)
+
+func TestCheckOfGatewayFederation(t *testing.T) {
+	const key = `server = true connect { enabled = true enable_mesh_gateway_wan_federation = true } `
+	const secondary = key + `primary_datacenter = "dc0" primary_gateways = ["192.0.2.1:8443"]`
+	authority, err := tlsconfig.NewCA(tlsconfig.CAOptions{Valid: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	both := []string{"server.dc1.consul", "s1.server.dc1.consul"}
+	for name, c := range map[string]struct {
+		settings string
+		names    []string
+		usages   []x509.ExtKeyUsage
+		blocker  string
+	}{
+		"primary":           {settings: key, names: both},
+		"secondary":         {settings: secondary, names: both},
+		"wildcard":          {settings: key, names: []string{both[0], "*." + both[0]}},
+		"client":            {names: both},
+		"no key":            {settings: "server = true", names: both, blocker: "would not federate"},
+		"retry_join_wan":    {settings: key + `retry_join_wan = ["192.0.2.1"]`, names: both, blocker: "would not federate"},
+		"no node name":      {settings: key, names: both[:1], blocker: "lacks the name s1.server.dc1.consul"},
+		"other domain":      {settings: key + `domain = "example"`, names: both, blocker: "lacks the name server.dc1.example"},
+		"only for a server": {settings: key, names: both, usages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, blocker: "client authentication"},
+	} {
+		leaf, err := tlsconfig.Issue(authority, tlsconfig.LeafOptions{Names: c.names, Usages: c.usages, Valid: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		write := func(content []byte) string {
+			file := filepath.Join(t.TempDir(), "file.hcl")
+			if err := os.WriteFile(file, content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			return file
+		}
+		const common = `data_dir = "data" bind_addr = "127.0.0.1" node_name = "s1" tls { internal_rpc { ca_file = %q cert_file = %q key_file = %q } } %s`
+		k := clusterCheck{checkReport: &checkReport{}}
+		k.config = k.checkConfig([]string{write(fmt.Appendf(nil, common, write(authority.Cert), write(leaf.Cert), write(leaf.Key), c.settings))})
+		if k.checkGatewayFederation(nil); len(k.Blockers) > 0 {
+			t.Errorf("%s: blockers without such a federation: %v", name, k.Blockers)
+		}
+		k.checkGatewayFederation([]string{"s1"})
+		if (len(k.Blockers) > 0) != (c.blocker != "") || !strings.Contains(fmt.Sprint(k.Blockers), c.blocker) {
+			t.Errorf("%s: blockers %v, want %q", name, k.Blockers, c.blocker)
+		}
+	}
+}
+
+func TestVerifyComparesFederationStatesOnlyWithTheFeature(t *testing.T) {
+	saved := tableRow{"federation-states", &federationstate.State{Datacenter: "dc2", UpdatedAt: time.Unix(1e9, 0), ModifyIndex: 50}}
+	feature := tableRow{"server-features", &raftstore.RequireFeature{Name: federationstate.Feature}}
+	for name, c := range map[string]struct {
+		lictor     []tableRow
+		same, lost int
+	}{"imported": {[]tableRow{feature, saved}, 1, 0}, "missing": {[]tableRow{feature}, 0, 1}, "skipped": {}} {
+		consul, lictor := inventoryOf(t, saved), inventoryOf(t, c.lictor...)
+		consul.imported = &raftstore.Imported{}
+		lictor.indexes["restored"], lictor.indexes["imported"] = 101, 100
+		if report := compareInventories(consul, lictor); report.total(resultSame) != c.same || report.total(resultLost) != c.lost {
+			t.Errorf("%s: got %v", name, report.Counts)
+		}
+	}
+}
+
+// A federatingServer lists a server of dc2 as alive from its third request on.
+type federatingServer struct{ paths []string }
+
+func (s *federatingServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	s.paths = append(s.paths, r.URL.Path)
+	status := 4 // failed
+	if len(s.paths) >= 3 {
+		status = 1
+	}
+	w := httptest.NewRecorder()
+	fmt.Fprintf(w, `[{"Status":1,"Tags":{"role":"consul","dc":"dc1"}},{"Status":%d,"Tags":{"role":"consul","dc":"dc2"}}]`, status)
+	return w.Result(), nil
+}
+
+// The addresses of the other datacenters' servers are private, and can belong to other hosts here.
+func TestCutoverLetsServersJoinThroughGateways(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := &federatingServer{}
+		client, err := apiclient.New(apiclient.Config{Transport: server})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := &cutover{console: &cli.Console{Out: io.Discard}, timeout: time.Minute, to: []*serverAPI{{Client: client}},
+			journal: journal{WANPeers: []string{"10.0.0.1:8302"}, WANGateways: true, Settings: sharedSettings{Datacenter: "dc1"}}}
+		if err := joinWAN(t.Context(), c); err != nil || len(server.paths) > 0 {
+			t.Errorf("joinWAN requested %q, and returned %v", server.paths, err)
+		}
+		if err := awaitGatewayFederation(t.Context(), c); err != nil || len(server.paths) != 3 {
+			t.Errorf("awaitGatewayFederation requested %q, and returned %v", server.paths, err)
+		}
+	})
+}
