@@ -15,6 +15,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/enrollment"
+	"lictor/internal/federationstate"
 	"lictor/internal/rpc"
 	"lictor/internal/test/kit/tier"
 	"lictor/internal/view"
@@ -201,6 +202,12 @@ func (f filler) fillStruct(v reflect.Value, depth int) {
 		if k := field.Type.Kind(); k == reflect.Slice && (stored || strings.HasSuffix(tag, ",omitempty")) && v.Field(i).Len() == 0 {
 			v.Field(i).SetZero()
 		}
+	}
+	switch p := v.Addr().Interface().(type) { // their inner lists are never empty, and generated code would decode one as nil
+	case *federationstate.Routes:
+		maps.DeleteFunc(p.Gateways, func(_ string, gateways []*catalog.Entry) bool { return len(gateways) == 0 })
+	case *federationstate.Push:
+		p.Chain = slices.DeleteFunc(p.Chain, func(der []byte) bool { return len(der) == 0 })
 	}
 }
 

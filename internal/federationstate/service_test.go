@@ -33,7 +33,7 @@ func (namedSigner) VerifyServerSignature(datacenter string, _ []byte, _ [][]byte
 // serviceIn returns a service with the feature in effect. The primary datacenter is dc1, and only "alive" has live servers.
 func serviceIn(t *testing.T, datacenter string) *Service {
 	t.Helper()
-	log, err := state.NewLocal(1, Table, raftstore.RequiredFeatures)
+	log, err := state.NewLocal(1, append(catalog.Tables(), Table, raftstore.RequiredFeatures)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,5 +194,33 @@ func TestSummarizeRetainsMarkedGatewaysFirst(t *testing.T) {
 	row := &State{Datacenter: "dc1", MeshGateways: summarize(gateways)}
 	if err := row.Validate(); err != nil || len(row.MeshGateways) < 100 || !slices.ContainsFunc(row.MeshGateways, Marked) {
 		t.Errorf("retained %d gateways: %v", len(row.MeshGateways), err)
+	}
+}
+
+func TestRoutesListOnlyServersOfBothCatalogAndGossip(t *testing.T) {
+	s, changed := serviceIn(t, "dc1"), make(chan struct{})
+	s.Members = func() ([]Server, <-chan struct{}) {
+		return []Server{{"s1", "10.0.0.1:8300"}, {"unregistered", "10.0.0.2:8300"}}, changed
+	}
+	for _, c := range []state.Command{
+		&catalog.Register{Node: "s1", Address: "10.6.6.6", Service: &catalog.Instance{ID: "consul", Service: "consul", Port: 22}},
+		&catalog.Register{Node: "forged", Address: "10.6.6.7", Service: &catalog.Instance{ID: "consul", Service: "consul", Port: 22}},
+		&Change{Upserts: []*State{stateAt("dc1", "a", 0), stateAt("dc2", "b", 0)}},
+	} {
+		if _, err := s.Log.Apply(t.Context(), c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	tx := s.Log.DB().Read()
+	routes, _, err := s.Routes(tx, acl.AllowAll(), nil)
+	if err != nil || !slices.Equal(routes.Servers, []Server{{"s1", "10.0.0.1:8300"}}) || len(routes.Gateways) != 1 || routes.Gateways["dc2"] == nil {
+		t.Errorf("got %+v, %v", routes, err)
+	}
+	close(changed)
+	if !tx.Watch().Fired() {
+		t.Error("a change of the members does not wake the query")
+	}
+	if routes, _, err := s.Routes(tx, acl.DenyAll(), nil); err != nil || len(routes.Servers)+len(routes.Gateways) > 0 {
+		t.Errorf("without permissions: %+v, %v", routes, err)
 	}
 }
