@@ -3716,9 +3716,9 @@ paths:
   /v1/internal/federation-state/{name}:
     get:
       description: |-
-        Not implemented: returns 501. There is no WAN federation through mesh gateways.
+        Read the mesh gateways that a datacenter has reported, or return 404. Returns 501 unless WAN federation through mesh gateways is in effect.
 
-        Permission: None.
+        Permission: `operator:read`.
       operationId: getInternalFederationStateByName
       parameters:
         - description: The object's name.
@@ -3726,31 +3726,78 @@ paths:
           name: name
           required: true
           schema: {type: string}
+        - {$ref: '#/components/parameters/index'}
+        - {$ref: '#/components/parameters/wait'}
+        - {$ref: '#/components/parameters/stale'}
+        - {$ref: '#/components/parameters/max_stale'}
+        - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/dc'}
       responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/FederationStateReply'}
+          description: Success.
+          headers:
+            X-Consul-Index: {$ref: '#/components/headers/Index'}
         default: {$ref: '#/components/responses/Error'}
-      summary: 'Not implemented: returns 501'
+      summary: Read the mesh gateways that a datacenter has reported, or return 404
       tags: [Internal endpoints]
   /v1/internal/federation-states:
     get:
       description: |-
-        Not implemented: returns 501. There is no WAN federation through mesh gateways.
+        List the federation states, which hold each datacenter's mesh gateways. Returns 501 unless WAN federation through mesh gateways is in effect.
 
-        Permission: None.
+        Permission: `operator:read`.
       operationId: getInternalFederationStates
+      parameters:
+        - {$ref: '#/components/parameters/index'}
+        - {$ref: '#/components/parameters/wait'}
+        - {$ref: '#/components/parameters/stale'}
+        - {$ref: '#/components/parameters/max_stale'}
+        - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/dc'}
       responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items: {$ref: '#/components/schemas/FederationstateState'}
+                type: array
+          description: Success.
+          headers:
+            X-Consul-Index: {$ref: '#/components/headers/Index'}
         default: {$ref: '#/components/responses/Error'}
-      summary: 'Not implemented: returns 501'
+      summary: List the federation states, which hold each datacenter's mesh gateways
       tags: [Internal endpoints]
   /v1/internal/federation-states/mesh-gateways:
     get:
       description: |-
-        Not implemented: returns 501. There is no WAN federation through mesh gateways.
+        List the mesh gateways in the federation states, by datacenter. Returns 501 unless WAN federation through mesh gateways is in effect.
 
-        Permission: None.
+        Permission: Filtered by `node:read` and `service:read`.
       operationId: getInternalFederationStatesMeshGateways
+      parameters:
+        - {$ref: '#/components/parameters/index'}
+        - {$ref: '#/components/parameters/wait'}
+        - {$ref: '#/components/parameters/stale'}
+        - {$ref: '#/components/parameters/max_stale'}
+        - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/dc'}
       responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                additionalProperties:
+                  items: {$ref: '#/components/schemas/CatalogEntry'}
+                  type: [array, "null"]
+                type: object
+          description: Success.
+          headers:
+            X-Consul-Index: {$ref: '#/components/headers/Index'}
         default: {$ref: '#/components/responses/Error'}
-      summary: 'Not implemented: returns 501'
+      summary: List the mesh gateways in the federation states, by datacenter
       tags: [Internal endpoints]
   /v1/internal/service-virtual-ip:
     put:
@@ -5251,6 +5298,63 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: List the join tokens, without their secrets
       tags: [Enrollment]
+  /v1/operator/federation-state/{name}:
+    delete:
+      description: |-
+        Delete the federation state of a removed datacenter. Returns 409 while it has live servers. Returns 501 unless WAN federation through mesh gateways is in effect.
+
+        Permission: `operator:write`.
+      operationId: deleteOperatorFederationStateByName
+      parameters:
+        - description: The object's name.
+          in: path
+          name: name
+          required: true
+          schema: {type: string}
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {type: boolean}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Delete the federation state of a removed datacenter
+      tags: [Operator]
+  /v1/operator/gateway-federation:
+    get:
+      description: |-
+        Report this server's routes to other datacenters through mesh gateways, with the last attempt of each. A client agent returns 400.
+
+        Permission: `operator:read`, or `agent:write` for this node, which `acl.tokens.agent_recovery` has before the primary is reached.
+      operationId: getOperatorGatewayFederation
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/WanrouteStatus'}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Report this server's routes to other datacenters through mesh gateways, with the last attempt of each
+      tags: [Operator]
+  /v1/operator/gateway-federation/enable:
+    post:
+      description: |-
+        Let `connect.enable_mesh_gateway_wan_federation` take effect in a datacenter that was not founded with it. This [ends rollback](../operations/upgrade.md#what-ends-rollback) to 0.9.0. Returns 400 if a server is down, is not upgraded or lacks the key.
+
+        Permission: `operator:write`.
+      operationId: postOperatorGatewayFederationEnable
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {type: boolean}
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: Let `connect.enable_mesh_gateway_wan_federation` take effect in a datacenter that was not founded with it
+      tags: [Operator]
   /v1/operator/keyring:
     delete:
       description: |-
@@ -9012,6 +9116,30 @@ components:
           items: {type: string}
           type: [array, "null"]
       type: object
+    FederationStateReply:
+      properties:
+        State:
+          anyOf:
+            - {$ref: '#/components/schemas/FederationstateState'}
+            - {type: "null"}
+      type: object
+    FederationstateState:
+      properties:
+        CreateIndex: {format: uint64, type: integer}
+        Datacenter: {type: string}
+        MeshGateways:
+          items: {$ref: '#/components/schemas/CatalogEntry'}
+          type: [array, "null"]
+        ModifyIndex: {format: uint64, type: integer}
+        PrimaryModifyIndex:
+          description: the ModifyIndex in the primary datacenter
+          format: uint64
+          type: integer
+        UpdatedAt:
+          description: when the datacenter reported the gateways, by its own clock
+          format: date-time
+          type: string
+      type: object
     FileSystemCertificateEntry:
       properties:
         Certificate: {type: string}
@@ -10714,6 +10842,69 @@ components:
         Time:
           format: date-time
           type: [string, "null"]
+      type: object
+    WanrouteAttempt:
+      properties:
+        Address: {description: of the first hop, type: string}
+        Connected:
+          description: the first hop accepted the TCP connection
+          type: boolean
+        Error: {type: string}
+        FailedStep:
+          description: '`local-gateway`, `remote-gateway`, `server`, `certificate-name` or `tls`; empty after a success'
+          type: string
+        Kind:
+          description: '`local-gateway`, `remote-gateway`, `primary-gateway` or `direct`'
+          type: string
+        Node:
+          description: the server that was dialed; empty for a join
+          type: string
+        Time:
+          description: when the attempt started
+          format: date-time
+          type: string
+      type: object
+    WanrouteDatacenterStatus:
+      properties:
+        AliveServers: {description: in WAN gossip, format: int64, type: integer}
+        Attempts:
+          items: {$ref: '#/components/schemas/WanrouteAttempt'}
+          type: [array, "null"]
+        Datacenter: {type: string}
+        Gateways:
+          description: the WAN addresses of the gateways that it has reported to expose its servers
+          items: {type: string}
+          type: [array, "null"]
+        Route:
+          description: the kind that new connections try first; empty if none has worked, or if gateways are not used
+          type: string
+      type: object
+    WanrouteStatus:
+      properties:
+        Configured:
+          description: connect.enable_mesh_gateway_wan_federation is set
+          type: boolean
+        Datacenter: {type: string}
+        Datacenters:
+          items: {$ref: '#/components/schemas/WanrouteDatacenterStatus'}
+          type: [array, "null"]
+        InEffect: {description: it is also enabled in this datacenter, type: boolean}
+        JoinError:
+          description: why the last join of the primary failed; empty while one of its servers is alive
+          type: string
+        LocalGateways:
+          description: the addresses of this datacenter's gateways that expose the servers
+          items: {type: string}
+          type: [array, "null"]
+        Node: {type: string}
+        PrimaryDatacenter: {type: string}
+        PrimaryGateways:
+          description: primary_gateways, after cloud discovery
+          items: {type: string}
+          type: [array, "null"]
+        Usable:
+          description: the other settings allow it; otherwise a warning at startup says why
+          type: boolean
       type: object
   securitySchemes:
     BearerToken: {scheme: bearer, type: http}
