@@ -126,7 +126,8 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, datacenter *str
 	return true, nil
 }
 
-var errNotPrimary = rpc.Errorf(rpc.PermissionDenied, "Permission denied: only the servers of the primary datacenter may push a federation state, and only their own")
+var errNotPrimary = rpc.Errorf(rpc.PermissionDenied,
+	"Permission denied: only the servers of the primary datacenter may push a federation state, and only their own")
 
 // Push serves PushMethod. The signature authorizes it instead of a token, which this datacenter may be unable to resolve. The
 // connection's certificate would not do, because servers also forward the RPCs of other agents.
