@@ -23,7 +23,7 @@ var layers = []layer{
 	{"Domains", []string{
 		"agent/registry", "catalog", "gossip", "health", "internal/acl/store", "internal/mesh", "internal/peering", "internal/quota/manager",
 		"internal/schema", "internal/session", "internal/snapshot/backup", "internal/snapshot/consulexport", "internal/top", "internal/txn",
-		"internal/enrollment", "kv", "raftstore/autopilot", "agent/wanroute",
+		"internal/enrollment", "internal/federationstate", "kv", "raftstore/autopilot", "agent/wanroute",
 	}},
 	{"Protocols", []string{
 		"dnsserver", "httpapi", "internal/consulwire", "internal/grpcserver", "internal/mesh/proxystate", "internal/mesh/xds", "internal/peering/stream",
