@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -18,6 +19,8 @@ import (
 const (
 	// gatewayCheckInterval is the time between checks of which datacenters the gateways serve.
 	gatewayCheckInterval = time.Second
+	// gatewayRetryInterval is the time between attempts to rejoin a served datacenter that has no live server.
+	gatewayRetryInterval = 10 * time.Second
 	// noAddress is a placeholder, because memberlist joins only addresses.
 	noAddress = "0.0.0.0:0"
 )
@@ -93,10 +96,11 @@ func (e gatewayJoinError) Error() string {
 	return strings.NewReplacer(anyServerOf(e.datacenter), name, noAddress, name).Replace(e.cause.Error())
 }
 
-// watchGateways rejoins a datacenter when the gateways start to serve it, and closes its connections when they stop. It also closes
-// those to members that have left or were reaped. It runs until the instance stops.
+// watchGateways rejoins a datacenter when the gateways start to serve it or it has failed, and closes its connections when they stop.
+// It also closes those to members that have left or were reaped. It runs until the instance stops.
 func (p *Pool) watchGateways(in *instance) {
 	var before map[string]bool
+	retried := time.Now()
 	for retry.Sleep(in.ctx, gatewayCheckInterval) == nil {
 		conns := in.transport.gatewayConns()
 		served := p.servedDatacenters(conns)
@@ -114,7 +118,36 @@ func (p *Pool) watchGateways(in *instance) {
 			}
 		}
 		before = served
+		if time.Since(retried) >= gatewayRetryInterval && in.serf.State() == serf.SerfAlive {
+			retried = time.Now()
+			p.retryFailedDatacenters(in, served)
+		}
 	}
+}
+
+// retryFailedDatacenters joins one server of each served datacenter whose servers have all failed, as they do while its gateway is
+// down. Serf's own attempts can be minutes apart.
+func (p *Pool) retryFailedDatacenters(in *instance, served map[string]bool) {
+	for datacenter, failed := range failedDatacenters(p.Members()) {
+		if served[datacenter] {
+			m := failed[rand.N(len(failed))]
+			p.rejoinSome(in, &in.tasks, map[string]string{m.Name: m.AddrPort().String()})
+		}
+	}
+}
+
+// failedDatacenters returns the failed members of each datacenter that has no live one.
+func failedDatacenters(members []Member) map[string][]Member {
+	failed, live := map[string][]Member{}, map[string]bool{}
+	for _, m := range members {
+		_, datacenter := splitName(m.Name)
+		live[datacenter] = live[datacenter] || m.Status == StatusAlive
+		if m.Status == StatusFailed {
+			failed[datacenter] = append(failed[datacenter], m)
+		}
+	}
+	maps.DeleteFunc(failed, func(datacenter string, _ []Member) bool { return live[datacenter] })
+	return failed
 }
 
 // servedDatacenters reports for the datacenters of the members, previous members and conns whether the gateways serve them.

@@ -289,6 +289,32 @@ func TestFailureBehindGateways(t *testing.T) {
 	})
 }
 
+// Serf alone takes a minute or more to retry a failed member, and meanwhile no request reaches its datacenter.
+func TestFailedDatacenterReturnsSoonAfterItsGateway(t *testing.T) {
+	tier.Slow(t)
+	withGateways(t, func(g *fakeGateways) {
+		g.federate()
+		for round := range 5 {
+			g.net.Isolate(simHost(g.hostOf("node1.dc3")))
+			time.Sleep(5*time.Minute + time.Duration(round)*7*time.Second)
+			if status := statusOf(g.pools[0], "node1.dc3"); status != StatusFailed {
+				t.Fatalf("the server of dc3 has status %v", status)
+			}
+			g.net.HealAll()
+			g.untilAllAlive(gatewayRetryInterval + 5*time.Second)
+		}
+	})
+}
+
+func TestOnlyAWhollyFailedDatacenterIsRetriedSooner(t *testing.T) {
+	member := func(name string, status Status) Member { return Member{Name: name, Status: status} }
+	got := failedDatacenters([]Member{member("a.dc1", StatusFailed), member("b.dc1", StatusAlive), member("c.dc1", StatusFailed),
+		member("a.dc2", StatusLeft), member("a.dc3", StatusLeft), member("b.dc3", StatusFailed)})
+	if len(got) != 1 || len(got["dc3"]) != 1 || got["dc3"][0].Name != "b.dc3" {
+		t.Errorf("got %v", got)
+	}
+}
+
 func TestRestartOfAllServersBehindGateways(t *testing.T) {
 	tier.Slow(t)
 	withGateways(t, func(g *fakeGateways) {
