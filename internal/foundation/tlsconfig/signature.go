@@ -3,6 +3,7 @@ package tlsconfig
 import (
 	"crypto"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -12,8 +13,11 @@ import (
 // the client's and the server's random values, with which TLS 1.2 starts what it signs.
 const signedPrefix = "Lictor: a message that a server has signed with the key of its RPC certificate\x00"
 
-// maxSignerChain limits the work that an unauthenticated caller can cause.
-const maxSignerChain = 8
+// These limit the work that an unauthenticated caller can cause. Package x509 accepts keys of any size.
+const (
+	maxSignerChain = 8
+	maxRSABits     = 8192 // as in a TLS handshake
+)
 
 // signatureAlgorithm returns how the holder of a certificate signs messages.
 func signatureAlgorithm(leaf *x509.Certificate) (x509.SignatureAlgorithm, crypto.Hash) {
@@ -54,8 +58,11 @@ func (s *Store) VerifyServerSignature(datacenter string, message []byte, chain [
 		if certs[i], err = x509.ParseCertificate(der); err != nil {
 			return fmt.Errorf("parse the signer's certificate: %w", err)
 		}
+		if key, ok := certs[i].PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() > maxRSABits {
+			return fmt.Errorf("the signer's chain has an RSA key of more than %d bits", maxRSABits)
+		}
 	}
-	if err := s.current.Load().verifyGossip(certs, datacenter, x509.ExtKeyUsageClientAuth); err != nil {
+	if err := s.current.Load().verifyGateway(certs, datacenter, x509.ExtKeyUsageClientAuth); err != nil {
 		return err
 	}
 	algorithm, _ := signatureAlgorithm(certs[0])
