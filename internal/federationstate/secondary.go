@@ -84,7 +84,9 @@ func (s *secondary) report(ctx context.Context, own, inPrimary *State) error {
 // replicate makes the states of the other datacenters equal to the primary's list. It never deletes the state of the primary or of
 // a datacenter with live servers.
 func (s *secondary) replicate(ctx context.Context, states []*State) error {
-	s.mu.Lock()
+	if err := s.mu.Lock(ctx); err != nil {
+		return err
+	}
 	defer s.mu.Unlock()
 	before := s.behindSince
 	s.behindSince = map[string]time.Time{}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"log/slog"
 	"strings"
-	"sync"
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/ctxmutex"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -63,7 +63,7 @@ type Service struct {
 	IsAlive  func(datacenter string) bool
 	Interval time.Duration // between two rounds of the leader task; at least minInterval applies
 
-	mu sync.Mutex // held from comparing another datacenter's state until it is written
+	mu ctxmutex.Mutex // held from comparing another datacenter's state until it is written
 }
 
 // authorize returns an error unless az may change the primary datacenter's copy of a state.
@@ -92,7 +92,9 @@ func (s *Service) Report(ctx context.Context, az acl.Authorizer, r *Report) (boo
 		return false, err
 	}
 	reported := &State{Datacenter: strings.ToLower(r.State.Datacenter), MeshGateways: summarize(r.State.MeshGateways), UpdatedAt: r.State.UpdatedAt}
-	s.mu.Lock()
+	if err := s.mu.Lock(ctx); err != nil {
+		return false, err
+	}
 	defer s.mu.Unlock()
 	stored := Stored(s.Log.DB().ReadUnwatched(), reported.Datacenter)
 	if stored.hasGateways(reported.MeshGateways) {
@@ -110,7 +112,9 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, datacenter *str
 	if err := s.authorize(az, *datacenter); err != nil {
 		return false, err
 	}
-	s.mu.Lock()
+	if err := s.mu.Lock(ctx); err != nil {
+		return false, err
+	}
 	defer s.mu.Unlock()
 	stored := Stored(s.Log.DB().ReadUnwatched(), *datacenter)
 	if stored == nil {
@@ -151,7 +155,9 @@ func (s *Service) Push(ctx context.Context, _ acl.Authorizer, p *Push) (bool, er
 	if err := pushed.Validate(); err != nil {
 		return false, err
 	}
-	s.mu.Lock()
+	if err := s.mu.Lock(ctx); err != nil {
+		return false, err
+	}
 	defer s.mu.Unlock()
 	if stored := Stored(s.Log.DB().ReadUnwatched(), s.Primary); stored != nil && stored.PrimaryModifyIndex >= pushed.ModifyIndex {
 		return false, nil

@@ -224,3 +224,25 @@ func TestRoutesListOnlyServersOfBothCatalogAndGossip(t *testing.T) {
 		t.Errorf("without permissions: %+v, %v", routes, err)
 	}
 }
+
+// stalledLog commits nothing, like a leader that has lost its quorum.
+type stalledLog struct{ state.Log }
+
+func (stalledLog) Apply(ctx context.Context, _ state.Command) (any, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestWaitForAnotherWriteEndsWithTheRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := serviceIn(t, "dc1")
+		s.Log = stalledLog{s.Log}
+		go s.Report(t.Context(), acl.AllowAll(), &Report{State: stateAt("dc2", "a", 0)})
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := s.Report(ctx, acl.AllowAll(), &Report{State: stateAt("dc3", "b", 0)}); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want a timeout", err)
+		}
+	})
+}
