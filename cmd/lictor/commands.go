@@ -312,6 +312,9 @@ func commands() []cli.Command {
 			About: "Diagnose common problems and suggest fixes. The exit code is 1 if a problem is found, except with troubleshoot proxy."},
 		{Name: "troubleshoot check", Args: "[flags] CHECK-ID", About: "Diagnose a failing health check.",
 			Example: "lictor troubleshoot check service:web1", New: diagnose.NewTroubleshootCheck},
+		{Name: "troubleshoot federation", Args: "[flags]", About: "Diagnose a server's WAN federation through mesh gateways. It needs operator:read. " +
+			"A new secondary datacenter cannot resolve tokens before it has joined, so pass the server's recovery token there.",
+			Example: "lictor troubleshoot federation", New: diagnose.NewTroubleshootFederation},
 		{Name: "troubleshoot leader", Args: "[flags]", About: "Diagnose a missing leader or unhealthy servers.",
 			Example: "lictor troubleshoot leader", New: diagnose.NewTroubleshootLeader},
 		{Name: "troubleshoot ports", Args: "[flags]", About: "Check which TCP ports are open on a host. Probes the standard agent ports by default.",
