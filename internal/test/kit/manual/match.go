@@ -60,7 +60,7 @@ func matches(shown, printed string) bool {
 var (
 	quotedText = regexp.MustCompile(`'[^']*'|"[^"]*"`)
 	// readCommand matches the commands that change nothing. For curl, isRead also checks the options.
-	readCommand = regexp.MustCompile(`^(\w+=\S* )*(curl|dig|cat|grep|jq|sort|head|tail|cut|(bin/)?lictor (members|catalog|cluster status|health history|` +
+	readCommand = regexp.MustCompile(`^(\w+=\S* )*(curl|dig|cat|grep|jq|sort|head|tail|cut|(bin/)?lictor (members|catalog|cluster status|health history|troubleshoot|` +
 		`kv (get|list|search|diff|history)|acl \S+ (read|list)|operator (raft list-peers|server-checks|autopilot state)))( |$)`)
 	curlMethod = regexp.MustCompile(` (-[a-zA-Z]*[XTF]|--(request|upload-file|form|json))`)
 	curlData   = regexp.MustCompile(` (-[a-zA-Z]*d|--data)`)
