@@ -42,7 +42,7 @@ func probeTargets(ctx context.Context, c *cutover) ([]*serverStatus, error) {
 			err = fmt.Errorf("%s has primary_datacenter %q, but Consul has %q", api.address, status.primary(), c.journal.Primary)
 		case len(c.journal.WANPeers) > 0 && status.Stats.WAN == nil:
 			err = fmt.Errorf("%s has no WAN gossip, but the datacenter is federated: enable ports.serf_wan", api.address)
-		case c.journal.WANGateways && !status.DebugConfig.WANGateways:
+		case len(c.journal.WANPeers) > 0 && c.journal.WANGateways && !status.DebugConfig.WANGateways:
 			err = fmt.Errorf("%s lacks connect.enable_mesh_gateway_wan_federation, which Consul has: "+
 				"stop the Lictor servers, %s, and start them with that key", api.address, discardLictorData)
 		default:

@@ -42,6 +42,7 @@ type cutoverModel struct {
 	diskFull     bool  // restores fail
 	failures     []int // statuses of the next restores
 	federated    bool
+	gatewayKey   bool   // Consul has connect.enable_mesh_gateway_wan_federation; Lictor never has
 	wanLeaves    int    // force-leaves of s0; it leaves the WAN pool after the second
 	wanSuspect   int    // for this many confirmations, s1 is a suspect that only the other datacenter knows
 	lictorKey    string // a fingerprint; "" without gossip encryption
@@ -111,7 +112,8 @@ func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
 			pool["key_fingerprints"] = m.lictorKey
 			stats["build"], stats["consul"] = object{"lictor": "0"}, object{"awaiting_restore": fmt.Sprint(len(m.restored) == 0)}
 		}
-		_ = json.NewEncoder(w).Encode(object{"Config": object{"NodeName": fmt.Sprint("s", i), "NodeID": fmt.Sprint(i), "Server": true}, "Stats": stats})
+		_ = json.NewEncoder(w).Encode(object{"Config": object{"NodeName": fmt.Sprint("s", i), "NodeID": fmt.Sprint(i), "Server": true}, "Stats": stats,
+			"DebugConfig": object{"ConnectMeshGatewayWANFederationEnabled": m.gatewayKey && i != m.lictor}})
 	case "GET /v1/operator/raft/configuration":
 		var peers []object
 		for id := range m.lictor {
@@ -294,6 +296,16 @@ func TestCutoverRepeatsTheForceLeaveOnTheWAN(t *testing.T) {
 			t.Errorf("%d force-leaves, %d confirmations missing\n%s", m.wanLeaves, m.wanSuspect, m.output)
 		}
 	})
+}
+
+func TestCutoverNeedsTheGatewayKeyOnlyInAFederation(t *testing.T) {
+	m := newCutoverModel(t)
+	m.locked(func() { m.gatewayKey, m.federated = true, true })
+	m.wantFailure(m.run(nil), "lacks connect.enable_mesh_gateway_wan_federation", 0)
+
+	m = newCutoverModel(t)
+	m.locked(func() { m.gatewayKey = true })
+	m.finish()
 }
 
 func TestCutoverRetriesTheRestore(t *testing.T) {
