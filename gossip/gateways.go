@@ -19,7 +19,7 @@ import (
 const (
 	// gatewayCheckInterval is the time between checks of which datacenters the gateways serve.
 	gatewayCheckInterval = time.Second
-	// gatewayRetryInterval is the time between attempts to rejoin a served datacenter that has no live server.
+	// gatewayRetryInterval is the time between attempts to find a live server of a served datacenter that has none.
 	gatewayRetryInterval = 10 * time.Second
 	// noAddress is a placeholder, because memberlist joins only addresses.
 	noAddress = "0.0.0.0:0"
@@ -121,6 +121,9 @@ func (p *Pool) watchGateways(in *instance) {
 		if time.Since(retried) >= gatewayRetryInterval && in.serf.State() == serf.SerfAlive {
 			retried = time.Now()
 			p.retryFailedDatacenters(in, served)
+			if p.hasUnknownPeer(conns, served) {
+				in.tasks.Go(func() { p.pushPull(in.serf) })
+			}
 		}
 	}
 }
@@ -134,6 +137,17 @@ func (p *Pool) retryFailedDatacenters(in *instance, served map[string]bool) {
 			p.rejoinSome(in, &in.tasks, map[string]string{m.Name: m.AddrPort().String()})
 		}
 	}
+}
+
+// hasUnknownPeer reports whether a served datacenter has a connection, but no member. This server has then missed its join, as a
+// secondary does before its own gateway runs. A member must confirm the join: joining the peer would skip the checks of Reconnect.
+func (p *Pool) hasUnknownPeer(conns []*trackedConn, served map[string]bool) bool {
+	known := map[string]bool{}
+	for _, m := range p.Members() {
+		_, datacenter := splitName(m.Name)
+		known[datacenter] = true
+	}
+	return slices.ContainsFunc(conns, func(c *trackedConn) bool { return served[c.datacenter] && !known[c.datacenter] })
 }
 
 // failedDatacenters returns the failed members of each datacenter that has no live one.

@@ -306,6 +306,23 @@ func TestFailedDatacenterReturnsSoonAfterItsGateway(t *testing.T) {
 	})
 }
 
+// A new secondary misses broadcasts until its gateway runs. Each round could pass by the chance of a periodic push/pull.
+func TestSecondaryLearnsOfAJoinThatItMissed(t *testing.T) {
+	tier.Slow(t)
+	for range 5 {
+		withGateways(t, func(g *fakeGateways) {
+			g.server("dc1", 1)
+			first, second := g.server("dc2", 1), g.server("dc3", 1)
+			g.joinPrimary(first)
+			g.net.Isolate(simHost(g.hostOf("node1.dc2")))
+			g.joinPrimary(second)
+			time.Sleep(15 * time.Second)
+			g.net.HealAll()
+			g.until(gatewayRetryInterval+20*time.Second, "dc2 lists dc3", func() bool { return statusOf(first, "node1.dc3") == StatusAlive })
+		})
+	}
+}
+
 func TestOnlyAWhollyFailedDatacenterIsRetriedSooner(t *testing.T) {
 	member := func(name string, status Status) Member { return Member{Name: name, Status: status} }
 	got := failedDatacenters([]Member{member("a.dc1", StatusFailed), member("b.dc1", StatusAlive), member("c.dc1", StatusFailed),
