@@ -34,7 +34,7 @@ type result struct {
 }
 
 // Dial returns the first connection whose handshake finishes: a gateway accepts TCP even if nothing is behind it. It starts the
-// next route when one fails or is slow.
+// next route when those before it have failed or are slow.
 func (c *Chooser) Dial(ctx context.Context, q Request) (net.Conn, error) {
 	p := c.plan(q.Datacenter, q.Routes)
 	if len(p.routes) == 0 {
@@ -59,9 +59,9 @@ func (c *Chooser) Dial(ctx context.Context, q Request) (net.Conn, error) {
 		}
 	}
 	var failures dialError
+	var next <-chan time.Time // nil once the next route is due
 	for started := 0; len(failures) < len(p.routes); {
-		var next <-chan time.Time
-		if started < len(p.routes) {
+		if started < len(p.routes) && (next == nil || started == len(failures)) {
 			go start(p.routes[started])
 			if started++; started < p.together {
 				continue
@@ -76,6 +76,7 @@ func (c *Chooser) Dial(ctx context.Context, q Request) (net.Conn, error) {
 			}
 			failures = append(failures, r.err)
 		case <-next:
+			next = nil
 		case <-ctx.Done():
 			return nil, append(failures, fmt.Errorf("no response on %d of %d routes: %w", started-len(failures), started, ctx.Err()))
 		}
