@@ -54,7 +54,7 @@ var disruptivePaths = []string{"/v1/agent/leave", "/v1/snapshot"}
 // Every endpoint in Consul's API reference exists with its methods, or returns a clear "not implemented" error.
 func TestEveryPathInAPIReferenceExists(t *testing.T) {
 	s := start(t, t.TempDir())
-	notImplemented := regexp.MustCompile(`^[a-zA-Z ]+: not in this version of Lictor yet$`)
+	notImplemented := regexp.MustCompile(`^[a-zA-Z ]+(: not in this version of Lictor yet| is not enabled in this datacenter)$`)
 	for _, line := range strings.Split(strings.TrimSpace(read(t, "testdata/endpoints.tsv")), "\n") {
 		path, methods, _ := strings.Cut(line, "\t")
 		if strings.HasSuffix(path, "/") {

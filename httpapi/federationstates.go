@@ -22,7 +22,7 @@ func (h federationHandler) ifInEffect(serve handler) handler {
 		opts := &view.Options{ReadOptions: state.ReadOptions{Consistency: state.Stale}}
 		routes, err := view.Read(r.Context(), h.Views, federationstate.RoutesQuery, opts, struct{}{})
 		if rpc.CodeOf(err) == rpc.NotImplemented || (err == nil && !routes.Value().InEffect) {
-			return noMeshFederation(w, r)
+			return nil, federationstate.ErrNotInEffect
 		}
 		return serve(w, r)
 	}

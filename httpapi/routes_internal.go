@@ -12,8 +12,6 @@ import (
 
 const notFederated = " Returns 501 unless WAN federation through mesh gateways is in effect."
 
-var noMeshFederation = notImplemented("WAN federation through mesh gateways")
-
 const pagedByAgent = " With Consul servers, the agent builds the page, sends no index and does not block."
 
 // pageParams describes the parameters of a paged list, given the fields that it searches and its sort keys.
