@@ -78,6 +78,9 @@ func (l *leaderLoop) foundGatewayFederation(ctx context.Context) error {
 		l.log.Warn("the new datacenter cannot federate through mesh gateways yet", "error", err)
 		return nil
 	}
+	if err == nil {
+		l.log.Info("the new datacenter federates through mesh gateways, so its servers need 0.10.0 or later", "key", config.GatewayFederationKey)
+	}
 	return err
 }
 

@@ -24,6 +24,9 @@ func notesOf0100() []area {
 				"If your servers set `connect.enable_mesh_gateway_wan_federation` and should federate through mesh gateways, " +
 					"run `lictor operator gateway-federation enable` in each datacenter. " +
 					"That [ends rollback](docs/operations/upgrade.md#what-ends-rollback) to 0.9.0. Until then, the key and `primary_gateways` only warn."},
+			{"leftover-gateway-keys", after, nil,
+				"If your datacenters connect directly, remove leftover `connect.enable_mesh_gateway_wan_federation` and `primary_gateways` " +
+					"from the configuration of new datacenters. One that is founded with them uses the feature, and admits no server of 0.9.0."},
 		}},
 		{"Kubernetes", []note{
 			// An agent shows neither the chart's values, nor whether peering.enabled and peering.mesh_by_default were set.
