@@ -62,6 +62,10 @@ func (c *Config) checkGatewayFederation(r *report) {
 	if c.Mesh.Connect.WANGateways && obstacle != "" {
 		r.warnKey(GatewayFederationKey, "has no effect: %s", obstacle)
 	}
+	if c.WantsGatewayFederation() && !c.TLS.InternalRPC.VerifyName {
+		r.warnKey(GatewayFederationKey, "should be used with tls.internal_rpc.verify_server_hostname: "+
+			"while a datacenter has no mesh gateway, a local host with the address of one of its servers could receive its requests")
+	}
 	switch {
 	case len(c.Federate.Gateways) == 0:
 	case !c.Mesh.Connect.WANGateways:

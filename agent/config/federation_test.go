@@ -9,8 +9,10 @@ func TestGatewayFederationKeys(t *testing.T) {
 	const (
 		base = `server = true data_dir = "/tmp/x" bind_addr = "127.0.0.1" datacenter = "dc2" primary_datacenter = "dc1"
 			primary_gateways = ["192.0.2.1:443"] connect { enable_mesh_gateway_wan_federation = true }`
-		certificates = `tls { defaults { ca_file = "ca.pem" cert_file = "cert.pem" key_file = "key.pem" } }`
-		noEffect     = GatewayFederationKey + ": has no effect: "
+		certificates = `tls { defaults { ca_file = "ca.pem" cert_file = "cert.pem" key_file = "key.pem" }
+			internal_rpc { verify_server_hostname = true } }`
+		unverified = ` tls { internal_rpc { verify_server_hostname = false } }`
+		noEffect   = GatewayFederationKey + ": has no effect: "
 	)
 	for name, c := range map[string]struct {
 		hcl, warning   string
@@ -19,6 +21,7 @@ func TestGatewayFederationKeys(t *testing.T) {
 		"secondary":       {hcl: certificates, wants: true, depends: true},
 		"primary":         {hcl: certificates + ` primary_datacenter = "dc2"`, warning: "primary_gateways: has no effect in the primary", wants: true},
 		"without the key": {hcl: certificates + ` connect { enable_mesh_gateway_wan_federation = false }`, warning: "primary_gateways: has no effect without"},
+		"unverified":      {hcl: certificates + unverified, warning: "should be used with", wants: true, depends: true},
 		"client":          {hcl: certificates + ` server = false`, warning: noEffect + "only servers"},
 		"retry_join_wan":  {hcl: certificates + ` retry_join_wan = ["192.0.2.2"]`, warning: noEffect + "retry_join_wan"},
 		"no mesh":         {hcl: certificates + ` connect { enabled = false }`, warning: noEffect + "connect.enabled"},
