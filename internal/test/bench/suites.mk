@@ -12,6 +12,8 @@ bench-envoy: build ## compare with the build VS=PATH on 20 Envoys with ten HTTP 
 	$(GO) run ./internal/test/bench -bin $(BIN) -vs '$(VS)' -workload envoy -paired $(or $(TURNS),12) -rounds $(or $(ROUNDS),2)
 bench-fleet: build ## stream changes to 5,000 simulated client agents: one minute; Linux only; tune with FLEET_AGENTS, FLEET_RATE and FLEET_SECONDS
 	$(GO_TEST) -v -tags $(TAGS),bench -bench Fleet -benchtime 1x ./internal/test/bench/fleet
+bench-gateway-federation: build ## compare a forwarded read through two mesh gateways with a direct one, and measure idle traffic: four minutes; RUN=Read or Idle selects a part; needs what the end-to-end suite needs
+	$(GO_TEST) -v -run '^$$' -tags $(TAGS),e2e -bench '$(or $(value RUN),.)' -benchtime 1x -exec 'unshare --map-root-user --net' ./internal/test/e2e/gatewayfederation
 bench-heartbeat: build ## measure the leader with 50,000 cluster registrations and a heartbeat every 10 s; Linux only
 	$(GO_TEST) -run '^$$' -tags $(TAGS),e2e -bench . -benchtime 1x ./internal/test/e2e/loadbalancer
 bench-k8s: build build-k8s ## time the first sync of 1,000 Kubernetes Services with 10,000 pods, and measure its memory; Linux only

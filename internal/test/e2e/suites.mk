@@ -32,6 +32,8 @@ e2e-examples: build ## run the programs in docs/examples against each other; nee
 	$(E2E) ./internal/test/e2e/examples
 e2e-federation: build ## test WAN federation with latency, packet loss, partitions and clock skew: six minutes; needs root, iproute2 and TUN devices
 	$(E2E) -timeout 15m -run Federation ./internal/test/e2e/chaos
+e2e-gateway-federation: build ## federate three datacenters with the same private addresses through mesh gateways, and restart everything; needs Linux, iproute2, iptables, and Envoy in PATH or ENVOY=/path
+	$(E2E) -parallel 2 -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/gatewayfederation
 e2e-gossip-scale: ## run a 1,000-member gossip pool and a WAN of 20 datacenters, in one process: about ten minutes
 	$(E2E) -timeout 60m -run TestScale ./gossip
 e2e-grpcxds: build ## run random intentions and discovery chains through grpc-go's xDS client and the built-in proxy; SEEDS=N sets how many
