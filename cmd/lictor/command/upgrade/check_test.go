@@ -17,6 +17,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/foundation/release"
 )
 
 // run runs the command against the fixture. A body that is a number is sent as the status, and one that starts with "~" as filtered by ACLs.
@@ -130,7 +131,7 @@ func TestStartsAtTheOldestMember(t *testing.T) {
 		if r.From != c.from || hasID(r.Unchecked, "releases") != c.assumed {
 			t.Errorf("agent %s, member %s: starts at %s with %v unchecked, want %s", c.agent, c.member, r.From, r.Unchecked, c.from)
 		}
-		if got, want := hasID(r.Manual, "windows-recovery"), c.from <= "0.2.0"; got != want {
+		if got, want := hasID(r.Manual, "windows-recovery"), release.AtLeast("0.2.0", c.from); got != want {
 			t.Errorf("from %s: listing the notes of 0.3.0 is %t, want %t", r.From, got, want)
 		}
 	}

@@ -126,13 +126,24 @@ func (f finding) print(c *cli.Console, text string) {
 
 func (r *report) describeMembers() string {
 	var counts []string
-	for _, version := range slices.Sorted(maps.Keys(r.Members)) {
+	for _, version := range slices.SortedFunc(maps.Keys(r.Members), compareReleases) {
 		counts = append(counts, fmt.Sprintf("%d on %s", r.Members[version], version))
 	}
 	if len(counts) == 0 {
 		return "could not check"
 	}
 	return strings.Join(counts, ", ")
+}
+
+// compareReleases orders releases by number, and anything else, such as "Consul", as text.
+func compareReleases(a, b string) int {
+	switch {
+	case a == b || !release.Valid(a) || !release.Valid(b):
+		return strings.Compare(a, b)
+	case release.AtLeast(a, b):
+		return 1
+	}
+	return -1
 }
 
 func (r *report) describeServers() string {
