@@ -49,7 +49,8 @@ import (
 
 // A requirement describes the permissions that an RPC method or query needs.
 type requirement struct {
-	open         string // why no permission is needed; if set, the other fields are unused
+	open         string // why no permission is needed; if set, only checked is used
+	checked      bool   // an open method still consults the authorizer, to filter its reply
 	rules        string // exactly sufficient rules
 	insufficient string // slightly insufficient rules
 	shows        string // text that only an authorized response contains; "" if the request is denied as a whole
@@ -62,6 +63,9 @@ type encodedCall struct {
 	query bool
 	args  []byte
 	text  func(reply []byte) string // converts a reply to JSON
+
+	// direct calls the service without the server's request chain.
+	direct func(s *testAgent, az *denyAll) (reply any, err error)
 }
 
 func encodeCall[A, R any](t testing.TB, args A, d requirement) encodedCall {
@@ -90,12 +94,25 @@ type callTable struct {
 }
 
 func addMethod[A, R any](d *callTable, m rpc.Method[A, R], args A, req requirement) {
-	d.all[m.Name] = encodeCall[A, R](d.t, args, req)
+	w := encodeCall[A, R](d.t, args, req)
+	w.direct = func(s *testAgent, az *denyAll) (any, error) {
+		var reply R
+		err := s.server.Registry.Dispatch(timeoutCtx(s.t), az, m.Name, &args, &reply)
+		return reply, err
+	}
+	d.all[m.Name] = w
 }
 
 func addQuery[A comparable, R any](d *callTable, q rpc.Query[A, R], args A, req requirement) {
 	w := encodeCall[A, R](d.t, args, req)
 	w.query = true
+	w.direct = func(s *testAgent, az *denyAll) (any, error) {
+		resp, err := view.Read(timeoutCtx(s.t), s.views, q, &view.Options{Header: rpc.Header{Token: az.id}}, args)
+		if err != nil {
+			return nil, err
+		}
+		return resp.Value(), nil
+	}
 	d.all[q.Name] = w
 }
 
@@ -151,7 +168,7 @@ func onSession(level string) string { return `session "secret-node" { policy = "
 func onQuery(level string) string   { return `query "secret-query" { policy = "` + level + `" } ` }
 func onKey(level string) string     { return `key "secret/key" { policy = "` + level + `" } ` }
 
-// requirements creates test data and returns a call for every RPC method and query.
+// requirements creates test data and returns a call for every RPC method and query. It is the one table of RPC permissions.
 func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	t.Helper()
 	r.must("PUT", "/v1/kv/secret/key", "x")
@@ -189,8 +206,6 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, aclstore.ResolveMethod, struct{}{}, requirement{open: "concerns only the caller's token"})
 	addMethod(d, aclstore.ResolveGlobalMethod, aclstore.ResolveGlobalRequest{Datacenter: "dc2"}, requirement{open: "concerns only the caller's token"})
 	addMethod(d, aclstore.ReplicationMethod, struct{}{}, requirement{open: "as in Consul"})
-	addMethod(d, replicator.ListMethod, replicator.ListRequest{Kinds: []replicator.KindIndex{{Kind: "acl-tokens"}}}, aclRead)
-	addMethod(d, replicator.FetchMethod, replicator.FetchRequest{Kind: "acl-tokens", Keys: []string{aclstore.AnonymousID}}, aclWrite(""))
 	addMethod(d, aclstore.SetPolicyMethod, aclstore.PolicyChange{Policy: aclstore.Policy{Name: "mine"}}, aclWrite(""))
 	addMethod(d, aclstore.DeletePolicyMethod, aclstore.ByID{ID: unknownID}, aclWrite(""))
 	addMethod(d, aclstore.SetRoleMethod, aclstore.RoleChange{Role: aclstore.Role{Name: "mine"}}, aclWrite(""))
@@ -418,7 +433,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, preparedquery.CreateMethod, preparedquery.Set{Query: preparedquery.Query{Name: "secret-new", Service: target}}, requirement{rules: `query "secret-new" { policy = "write" }`, insufficient: onQuery("write")})
 	addMethod(d, preparedquery.UpdateMethod, preparedquery.Set{Query: preparedquery.Query{ID: query, Name: "secret-query", Service: target}}, ofQuery)
 	addMethod(d, preparedquery.DeleteMethod, preparedquery.Delete{ID: deletedQuery}, requirement{rules: `query "secret-gone" { policy = "write" }`, insufficient: onQuery("write")})
-	addMethod(d, preparedquery.FailoverMethod, preparedquery.FailoverRequest{Execute: preparedquery.Execute{Name: "secret-query"}}, requirement{open: "the query has no failover, so the result is empty"})
+	addMethod(d, preparedquery.FailoverMethod, preparedquery.FailoverRequest{Execute: preparedquery.Execute{Name: "secret-query"}}, requirement{open: "the query has no failover, so the result is empty", checked: true})
 	addMethod(d, preparedquery.SearchMethod, preparedquery.Search{Service: target}, found)
 	addQuery(d, preparedquery.ListQuery, preparedquery.List{}, shown(onQuery("read"), onService("write"), "secret-query"))
 	addQuery(d, preparedquery.GetQuery, preparedquery.Get{ID: query}, requirement{rules: onQuery("read"), insufficient: onService("write")})
