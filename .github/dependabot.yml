@@ -1,5 +1,7 @@
 version: 2
 updates:
+  # An update of the root module can leave a module that imports it stale, and the gate then fails.
+  # Run `go mod tidy` on these pull requests in the directory that the gate names, such as cmd/lictor-k8s.
   - package-ecosystem: gomod
     directories: [/, /cmd/lictor-k8s, /cmd/lictor-discover, /dist/tools, /internal/test/bench/peers]
     schedule:
