@@ -66,14 +66,14 @@ func addPeerMeshRequirements(d *callTable, imported requirement) {
 	addMethod(d, peering.MeshTokenMethod, peering.Request{PeerName: "-"}, requirement{rules: write, insufficient: read, fails: "not a valid peer name"})
 	addMethod(d, peering.MeshEstablishMethod, peering.Request{PeerName: "a", PeeringToken: "!"},
 		requirement{rules: write, insufficient: read, fails: "failed to decode"})
-	addQuery(d, peermesh.PeersQuery, struct{}{}, requirement{rules: proxy, insufficient: reader})
-	addQuery(d, peermesh.GatewaysQuery, "far", requirement{rules: proxy, insufficient: reader})
-	addQuery(d, peermesh.ImportsQuery, struct{}{}, imported)
-	addQuery(d, peermesh.ImportQuery, peermesh.Name{Peer: "far", Service: "secret-far"}, imported)
-	addQuery(d, peermesh.ExportsQuery, struct{}{},
+	addQuery(d, peermesh.PeersQuery.Query, struct{}{}, requirement{rules: proxy, insufficient: reader})
+	addQuery(d, peermesh.GatewaysQuery.Query, "far", requirement{rules: proxy, insufficient: reader})
+	addQuery(d, peermesh.ImportsQuery.Query, struct{}{}, imported)
+	addQuery(d, peermesh.ImportQuery.Query, peermesh.Name{Peer: "far", Service: "secret-far"}, imported)
+	addQuery(d, peermesh.ExportsQuery.Query, struct{}{},
 		requirement{rules: proxy + `service "secret-service" { policy = "read" }`, insufficient: proxy, shows: "secret-service"})
-	addQuery(d, peermesh.CallersQuery, "secret-service", requirement{rules: `service "secret-service" { policy = "write" }`, insufficient: proxy + reader})
-	addQuery(d, peermesh.RoutesQuery, struct{}{}, requirement{rules: read, insufficient: proxy + `mesh = "write"`})
+	addQuery(d, peermesh.CallersQuery.Query, "secret-service", requirement{rules: `service "secret-service" { policy = "write" }`, insufficient: proxy + reader})
+	addQuery(d, peermesh.RoutesQuery.Query, struct{}{}, requirement{rules: read, insufficient: proxy + `mesh = "write"`})
 	imported.shows = "240."
 	addQuery(d, catalog.PeerQuery(catalog.VirtualAddressQuery), catalog.VirtualAddress{Service: "secret-far", Peer: "far"}, imported)
 }

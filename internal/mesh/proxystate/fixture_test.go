@@ -62,8 +62,8 @@ func newCluster(t *testing.T) *cluster {
 	c.entries, c.catalog = &configentry.Service{Log: log}, &catalog.Service{Log: log, Datacenter: "dc1", Gateways: configentry.Gateways{}}
 	views := view.New(view.Config{Log: log, Datacenter: "dc1", Resolve: c.resolve})
 	view.Handle(views, ca.RootsQuery, c.roots)
-	view.Handle(views, peermesh.PeersQuery, peermesh.Peers)
-	view.Handle(views, peermesh.CallersQuery, peermesh.Service{Datacenter: "dc1"}.Callers)
+	view.Handle(views, peermesh.PeersQuery.Query, peermesh.Peers)
+	view.Handle(views, peermesh.CallersQuery.Query, peermesh.Service{Datacenter: "dc1"}.Callers)
 	view.Handle(views, catalog.GatewayQuery, c.catalog.GatewayServices)
 	view.HandleList(views, catalog.ServiceHealthQuery, c.catalog.ServiceHealth())
 	view.Handle(views, configentry.GetQuery, c.entries.Get)

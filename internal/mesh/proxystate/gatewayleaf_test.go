@@ -33,8 +33,8 @@ func TestOnlyDenialOfGatewayCertificateClosesHTTPExports(t *testing.T) {
 		signer := &failingCA{c, rpc.Errorf(rpc.Internal, "Vault is sealed")}
 		c.manager.Caller = signer
 		view.Handle(c.manager.Views, topology.MeshServicesQuery, topology.Service{Datacenter: "dc1"}.MeshServices)
-		view.Handle(c.manager.Views, peermesh.ExportsQuery, peermesh.Exports)
-		view.Handle(c.manager.Views, peermesh.ImportsQuery, peermesh.Imports)
+		view.Handle(c.manager.Views, peermesh.ExportsQuery.Query, peermesh.Exports)
+		view.Handle(c.manager.Views, peermesh.ImportsQuery.Query, peermesh.Imports)
 		c.callWest()
 		c.put(`{"Kind": "service-defaults", "Name": "db", "Protocol": "http"}`)
 		c.put(`{"Kind": "exported-services", "Name": "default", "Services": [{"Name": "db", "Consumers": [{"Peer": "west"}]}]}`)

@@ -114,7 +114,7 @@ func (b *builder) jwtProviders(service string) map[string]*configentry.Provider 
 // endpoints adds the instances of a service, or the mesh gateways of a datacenter or peer, to Snapshot.Endpoints and returns them.
 func (b *builder) endpoints(key EndpointKey) []*catalog.Entry {
 	if key.MeshGateways && key.Peer != "" {
-		r := query(b, peermesh.GatewaysQuery, key.Peer, fromJSON[[]*catalog.Entry])
+		r := peerQuery(b, peermesh.GatewaysQuery, key.Peer)
 		r.former = nil // ACLs filter nothing out of this result
 		return b.setEndpoints(key, r)
 	}

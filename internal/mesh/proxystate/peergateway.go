@@ -57,7 +57,7 @@ func (b *builder) buildGatewayPeering() {
 		return
 	}
 	state := &b.MeshGateway.Peering
-	for _, export := range query(b, peermesh.ExportsQuery, struct{}{}, fromJSON[[]peermesh.Export]).optional() {
+	for _, export := range peerQuery(b, peermesh.ExportsQuery, struct{}{}).optional() {
 		if u := b.exportedChain(export.Service); u != nil {
 			state.Exports = append(state.Exports, ExportedService{u, b.trustedPeers(export.Peers)})
 		}
@@ -150,7 +150,7 @@ func (b *builder) gatewayLeaf() bool {
 }
 
 func (b *builder) serverRoutes() {
-	r := query(b, peermesh.RoutesQuery, struct{}{}, fromJSON[peermesh.Routes])
+	r := peerQuery(b, peermesh.RoutesQuery, struct{}{})
 	routes := r.optional()
 	if denied(r.err) {
 		b.problemf("PeerThroughMeshGateways does not work through this gateway: its token needs peering:read")

@@ -33,8 +33,8 @@ func (c importFromWest) Apply(tx *state.Tx) (any, error) {
 
 // callWest registers the sidecar with an upstream for each of the peer's services.
 func (c *cluster) callWest() {
-	view.Handle(c.manager.Views, peermesh.ImportQuery, peermesh.OneImport)
-	view.Handle(c.manager.Views, peermesh.GatewaysQuery, peermesh.Gateways)
+	view.Handle(c.manager.Views, peermesh.ImportQuery.Query, peermesh.OneImport)
+	view.Handle(c.manager.Views, peermesh.GatewaysQuery.Query, peermesh.Gateways)
 	c.peerMesh = true
 	c.apply(&peering.Establish{Peering: peering.Peering{ID: "id", Name: "west", PeerID: "far", Mesh: true}, StreamSecret: "secret"})
 	c.apply(importFromWest{gatewayPorts: []int{1, 2}})
@@ -91,7 +91,7 @@ func TestImportPrecedesAliasWithoutInstances(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.update(func() { c.tokens["old"] = writeWeb + readServices })
 		c.callWest()
-		view.Handle(c.manager.Views, peermesh.ImportsQuery, peermesh.Imports)
+		view.Handle(c.manager.Views, peermesh.ImportsQuery.Query, peermesh.Imports)
 		view.Handle(c.manager.Views, topology.UpstreamsQuery, topology.Service{Datacenter: "dc1"}.Upstreams)
 		c.put(`{"Kind": "service-intentions", "Name": "alias", "Sources": [{"Name": "web", "Action": "allow"}]}`)
 		c.put(`{"Kind": "service-resolver", "Name": "alias", "Redirect": {"Service": "db", "Peer": "west"}}`)

@@ -42,7 +42,7 @@ func (b *builder) peers() []peermesh.Peer {
 		return nil
 	}
 	b.HasPeers = true // even after the last peering, whose callers a mesh gateway without its agent still relays
-	return query(b, peermesh.PeersQuery, struct{}{}, fromJSON[[]peermesh.Peer]).optional()
+	return peerQuery(b, peermesh.PeersQuery, struct{}{}).optional()
 }
 
 func (b *builder) trustedPeer(name string) (TrustedPeer, bool) {
@@ -70,7 +70,7 @@ func (b *builder) peerCallers(service string) PeerCallers {
 	}
 	b.watch.hadPeers = true
 	b.peers()
-	r := query(b, peermesh.CallersQuery, service, fromJSON[peermesh.Callers])
+	r := peerQuery(b, peermesh.CallersQuery, service)
 	callers := r.optional()
 	if r.ok && b.Service.Kind == catalog.ConnectProxy {
 		// A sidecar drains all callers when it starts or stops reading server names, so the deletion of a peering does neither.
@@ -85,7 +85,7 @@ func (b *builder) imports() []peermesh.Name {
 	if len(b.peers()) == 0 {
 		return nil
 	}
-	return query(b, peermesh.ImportsQuery, struct{}{}, fromJSON[[]peermesh.Name]).optional()
+	return peerQuery(b, peermesh.ImportsQuery, struct{}{}).optional()
 }
 
 // peerTarget returns nil, and records why, if a peer's service cannot be called.
@@ -95,7 +95,7 @@ func (b *builder) peerTarget(peerName, service string) *PeerTarget {
 		b.problemf("service %q of peer %q is unreachable: the peering must exist, and %s", service, peerName, peering.MeshHint)
 		return nil
 	}
-	found := query(b, peermesh.ImportQuery, peermesh.Name{Peer: peer.Name, Service: service}, fromJSON[*peermesh.Import]).optional()
+	found := peerQuery(b, peermesh.ImportQuery, peermesh.Name{Peer: peer.Name, Service: service}).optional()
 	if found == nil {
 		b.problemf("service %q of peer %q is unreachable: the peer exports no such mesh service, or the token cannot read it", service, peerName)
 		return nil
@@ -155,4 +155,9 @@ func (b *builder) addPeerTarget(u *Upstream, t *discoverychain.Target) {
 	chain.Targets = maps.Clone(chain.Targets)
 	chain.Targets[t.ID] = &named
 	u.Chain, u.Targets[t.ID] = &chain, b.locatePeerTarget(p, t)
+}
+
+// peerQuery is query for a query that declares the type of its result.
+func peerQuery[A comparable, T any](b *builder, q peermesh.Query[A, T], args A) result[T] {
+	return query(b, q.Query, args, q.Decode)
 }

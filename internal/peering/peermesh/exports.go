@@ -59,7 +59,7 @@ func Exports(tx *state.Tx, az acl.Authorizer, _ *struct{}) (configentry.Document
 		}
 	}
 	_, assigned := catalog.FindVirtualIP(tx.Unwatched(), "")
-	return document(exports, max(index, at, assigned))
+	return ExportsQuery.reply(exports, max(index, at, assigned))
 }
 
 // Callers serves CallersQuery.
@@ -83,7 +83,7 @@ func (s Service) Callers(tx *state.Tx, az acl.Authorizer, service *string) (conf
 		}
 	}
 	kinds := configentry.KindsIndex(tx, append(discoverychain.Kinds(), configentry.ExportedServices)...)
-	return document(c, max(index, kinds, tx.Unwatched().Changed(peering.Peerings.Name())))
+	return CallersQuery.reply(c, max(index, kinds, tx.Unwatched().Changed(peering.Peerings.Name())))
 }
 
 func isMissing(tx *state.Tx, peer string) bool {

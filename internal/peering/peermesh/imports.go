@@ -31,7 +31,7 @@ func Peers(tx *state.Tx, az acl.Authorizer, _ *struct{}) (configentry.Document, 
 	for _, m := range meshes {
 		peers = append(peers, Peer{m.Peer, m.Trust})
 	}
-	return document(peers, index)
+	return PeersQuery.reply(peers, index)
 }
 
 // Imports serves ImportsQuery.
@@ -43,20 +43,20 @@ func Imports(tx *state.Tx, az acl.Authorizer, _ *struct{}) (configentry.Document
 			names = append(names, Name{s.Peer, s.Service})
 		}
 	}
-	return document(names, index)
+	return ImportsQuery.reply(names, index)
 }
 
 // OneImport serves ImportQuery.
 func OneImport(tx *state.Tx, az acl.Authorizer, q *Name) (configentry.Document, uint64, error) {
 	s, index := catalog.FindPeerService(tx, q.Peer, q.Service)
 	if !az.Allow(acl.Service, q.Service, acl.ReadImported) || s == nil {
-		return document(nil, index)
+		return ImportQuery.reply(nil, index)
 	}
 	found := Import{PeerService: catalog.PeerService{Peer: s.Peer, Service: s.Service, Protocol: s.Protocol, Targets: s.Targets}}
 	if v, _ := catalog.FindPeerVirtualIP(tx.Unwatched(), q.Peer, q.Service); v != nil { // it lasts as long as s
 		found.VirtualIP = v.Address()
 	}
-	return document(found, index)
+	return ImportQuery.reply(&found, index)
 }
 
 // Gateways serves GatewaysQuery.
@@ -67,11 +67,11 @@ func Gateways(tx *state.Tx, az acl.Authorizer, peer *string) (configentry.Docume
 	m := catalog.FindPeerMesh(tx, *peer)
 	if m == nil {
 		_, index := catalog.PeerMeshes(tx.Unwatched())
-		return document(nil, index)
+		return GatewaysQuery.reply(nil, index)
 	}
 	var entries []*catalog.Entry
 	for _, g := range m.Gateways {
 		entries = append(entries, g.Entry(m))
 	}
-	return document(entries, m.ModifyIndex)
+	return GatewaysQuery.reply(entries, m.ModifyIndex)
 }

@@ -3,34 +3,32 @@
 package peermesh
 
 import (
-	"encoding/json"
 	"time"
 
-	"lictor/internal/mesh/configentry"
+	"lictor/catalog"
 	"lictor/internal/mesh/discoverychain"
 	"lictor/internal/peering"
-	"lictor/internal/rpc"
 )
 
 //msgp:ignore Agents Service
 //go:generate go tool msgp -o peermesh_gen.go -tests=false -io=false
 
-// The queries return JSON. Proxies use them only once ca.Roots.PeerMesh is set, which keeps older servers out of the cluster.
+// Proxies use the queries only once ca.Roots.PeerMesh is set, which keeps older servers out of the cluster.
 var (
-	// PeersQuery returns a []Peer, oldest first. It requires service:write on any service.
-	PeersQuery = rpc.Query[struct{}, configentry.Document]{Name: "PeerMesh.Peers"}
-	// ImportsQuery returns a []Name with the imported mesh services that the token may read.
-	ImportsQuery = rpc.Query[struct{}, configentry.Document]{Name: "PeerMesh.Imports"}
-	// ImportQuery returns an *Import, or null if the service is not imported or the token may not read it.
-	ImportQuery = rpc.Query[Name, configentry.Document]{Name: "PeerMesh.Import"}
-	// GatewaysQuery returns the mesh gateways of the named peer as a []*catalog.Entry. It requires service:write on any service.
-	GatewaysQuery = rpc.Query[string, configentry.Document]{Name: "PeerMesh.Gateways"}
-	// ExportsQuery returns an []Export with the services that the token may read. It requires service:write on any service.
-	ExportsQuery = rpc.Query[struct{}, configentry.Document]{Name: "PeerMesh.Exports"}
+	// PeersQuery returns the peers, oldest first. It requires service:write on any service.
+	PeersQuery = newQuery[struct{}, []Peer]("PeerMesh.Peers")
+	// ImportsQuery returns the imported mesh services that the token may read.
+	ImportsQuery = newQuery[struct{}, []Name]("PeerMesh.Imports")
+	// ImportQuery returns a service, or nil if it is not imported or the token may not read it.
+	ImportQuery = newQuery[Name, *Import]("PeerMesh.Import")
+	// GatewaysQuery returns the mesh gateways of the named peer. It requires service:write on any service.
+	GatewaysQuery = newQuery[string, []*catalog.Entry]("PeerMesh.Gateways")
+	// ExportsQuery returns the exported services that the token may read. It requires service:write on any service.
+	ExportsQuery = newQuery[struct{}, []Export]("PeerMesh.Exports")
 	// CallersQuery returns the Callers of the named service. It requires service:write on it.
-	CallersQuery = rpc.Query[string, configentry.Document]{Name: "PeerMesh.Callers"}
+	CallersQuery = newQuery[string, Callers]("PeerMesh.Callers")
 	// RoutesQuery returns the Routes of mesh gateways. It requires peering:read.
-	RoutesQuery = rpc.Query[struct{}, configentry.Document]{Name: "PeerMesh.Routes"}
+	RoutesQuery = newQuery[struct{}, Routes]("PeerMesh.Routes")
 )
 
 // A Name identifies an imported service.
@@ -38,11 +36,6 @@ type Name struct{ Peer, Service string }
 
 // A Service serves the queries that depend on the server's configuration.
 type Service struct{ Datacenter string }
-
-func document(value any, index uint64) (configentry.Document, uint64, error) {
-	text, err := json.Marshal(value)
-	return configentry.Document{Text: string(text)}, index, err
-}
 
 // AgentsInterval is how often Agents are read again.
 const AgentsInterval = 2 * time.Second

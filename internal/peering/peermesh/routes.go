@@ -52,5 +52,5 @@ func ServerRoutes(tx *state.Tx, az acl.Authorizer, _ *struct{}) (configentry.Doc
 			routes.Acceptors = append(routes.Acceptors, route)
 		}
 	}
-	return document(routes, max(index, peering.Changed(tx.Unwatched())))
+	return RoutesQuery.reply(routes, max(index, peering.Changed(tx.Unwatched())))
 }
