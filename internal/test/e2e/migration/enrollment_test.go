@@ -16,7 +16,7 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// TestEnrollment follows "Turn on enrollment" in docs/operations/migrating.md under load. The agents have JSON with legacy keys, and share
+// TestEnrollment follows docs/operations/migrating-enrollment.md under load. The agents have JSON with legacy keys, and share
 // a token. One client has only a default token, one has auto_encrypt and a persisted token, and one has auto_config.
 func TestEnrollment(t *testing.T) {
 	t.Parallel()
