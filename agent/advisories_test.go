@@ -28,7 +28,7 @@ var advisories = []struct {
 	{3, "the placeholder of a redacted secret is not a valid secret", []string{"advisories_test.go TestAdvisories", "../internal/acl/store/replicate_test.go TestWithheldSecrets", "../internal/test/integration/testcluster/replication_test.go TestReplicationTokenWithoutWrite"}},
 	{4, "a recursive delete checks every key", []string{"advisories_test.go TestAdvisories"}},
 	{5, "connections are limited", []string{"overload_test.go TestStalledConnections", "overload_test.go TestFlood", "badinput_test.go TestSlowHeaders", "badinput_test.go TestTooManyConnections"}},
-	{6, "every endpoint checks the token", []string{"authorization_test.go TestEveryPathChecksACLs", "authorization_test.go TestEveryMethodChecksACLs"}},
+	{6, "every endpoint checks the token", []string{"authorization_test.go TestEveryPathChecksACLs", "authorization_test.go TestSmokeEveryMethodChecksACLs"}},
 	{7, "no config entry crashes a server", []string{"advisories_test.go TestAdvisory07ConfigEntries"}},
 	{8, "a revocation in the primary datacenter reaches the others within the TTL", []string{"../internal/test/integration/testcluster/replication_test.go TestRevocationReachesTheSecondary", "../internal/test/integration/testcluster/replication_test.go TestGlobalTokensWithoutTokenReplication"}},
 	{9, "a local token is valid only in its own datacenter", []string{"../internal/test/integration/testcluster/replication_test.go TestWritesInSecondary", "../internal/test/integration/testcluster/replication_test.go TestGlobalTokensWithoutTokenReplication"}},
