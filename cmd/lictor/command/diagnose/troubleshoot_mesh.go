@@ -98,7 +98,7 @@ type meshSearch struct {
 	verdicts   map[chainTarget]targetVerdict
 	gateways   map[string]gatewayList     // by datacenter
 	names      map[string]map[string]bool // registered services by datacenter
-	intentions *callerIntentions          // nil until read
+	intentions callerIntentions
 
 	problems, working []string // about services of this cluster
 	imports           []string // working services of peers
@@ -108,7 +108,8 @@ type meshSearch struct {
 // mesh explains why calls from a service to its upstreams fail.
 func (d *diagnosis) mesh(ctx context.Context, name, home string, only peerTarget) {
 	s := meshSearch{diagnosis: d, caller: name, home: home, only: only, chains: map[chainKey]*meshChain{}, targets: map[peerTarget]peerUse{},
-		verdicts: map[chainTarget]targetVerdict{}, gateways: map[string]gatewayList{}, names: map[string]map[string]bool{}}
+		verdicts: map[chainTarget]targetVerdict{}, gateways: map[string]gatewayList{}, names: map[string]map[string]bool{},
+		intentions: callerIntentions{client: d.client, caller: name}}
 	calls := s.calls(ctx, s.sidecars(ctx))
 	for _, c := range calls {
 		s.addPeerTargets(ctx, c)
@@ -232,8 +233,8 @@ func (s *meshSearch) selectedCalls(ctx context.Context, registered []meshCall, t
 		s.note("no sidecar of %s has the upstream %s. Add it to proxy.upstreams in the registration", s.caller, name)
 		return nil
 	case s.only.peer == "": // the proxy learns of a name only if intentions allow it, wherever its routes lead
-		if denial, _ := s.intention(ctx, s.only.service, s.home); denial != "" {
-			s.note("the transparent proxy of %s has no route to %q: %s", s.caller, s.only.service, denial)
+		if v, _ := s.intentions.decide(ctx, s.only.service, s.home); v.denial != "" { // follow reports an error
+			s.note("the transparent proxy of %s has no route to %q: %s", s.caller, s.only.service, v.denial)
 			return nil
 		}
 	}

@@ -26,9 +26,10 @@ type envoyDiagnosis struct {
 	config *envoyConfig
 	state  *envoyState
 
-	clusters   int              // described so far
-	intentions map[string]bool  // destinations that were checked
-	probes     map[string]error // by address
+	clusters     int               // described so far
+	intentions   *callerIntentions // nil until needed
+	destinations map[string]bool   // whose intentions were checked
+	probes       map[string]error  // by address
 }
 
 func (d *envoyDiagnosis) ok(format string, args ...any) {
@@ -62,7 +63,7 @@ func NewTroubleshootProxy(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		d := &envoyDiagnosis{out: diagnosis{console: c}, agent: cn, config: config, state: state, intentions: map[string]bool{}, probes: map[string]error{}}
+		d := &envoyDiagnosis{out: diagnosis{console: c}, agent: cn, config: config, state: state, destinations: map[string]bool{}, probes: map[string]error{}}
 		d.checkAgentConnection()
 		d.checkCertificates(time.Now())
 		d.checkUpdates(time.Now())

@@ -18,10 +18,20 @@ import (
 
 const mockProxyToken = "0b7f2c58-1e64-4a3d-8c19-5e6f7a8b9c02"
 
-// runWithMockEnvoy runs a command against an admin API with these responses, and an agent that allows every call.
+// runWithMockEnvoy runs a command against an admin API with these responses. The agent allows every call, unless there are
+// responses for its paths without /v1/.
 func runWithMockEnvoy(t *testing.T, command func(*flag.FlagSet, *cli.Console) cli.RunFunc, responses map[string]string, args ...string) (string, error) {
 	t.Helper()
-	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"Allowed":true}`) }))
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body := responses[strings.TrimPrefix(r.URL.Path, "/v1/")]
+		if body == forbiddenResponse {
+			w.WriteHeader(http.StatusForbidden)
+		}
+		if r.URL.Path == "/v1/connect/intentions/check" {
+			body = cmp.Or(body, `{"Allowed":true}`)
+		}
+		_, _ = io.WriteString(w, cmp.Or(body, "{}"))
+	}))
 	defer agent.Close()
 	envoy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(fmt.Sprint(r.Header, r.URL), mockProxyToken) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/url"
 	"slices"
 	"time"
 
@@ -157,44 +156,32 @@ func (d *envoyDiagnosis) checkIntention(ctx context.Context, cluster envoyCluste
 		d.ok("%s is a service of a peer. The peer's intentions decide who may call it", destination)
 		return
 	}
-	if d.agent == nil || destination == "" || d.intentions[destination] {
+	if d.agent == nil || destination == "" || d.destinations[destination] {
 		return
 	}
-	d.intentions[destination] = true
-	ctx, cancel := context.WithTimeout(ctx, intentionTimeout)
-	defer cancel()
-	var check struct{ Allowed bool }
-	client, err := d.agent.Client()
-	if err == nil {
-		err = client.Get(ctx, "/v1/connect/intentions/check", url.Values{"source": {source}, "destination": {destination}}, &check)
-	}
-	if err != nil {
+	d.destinations[destination] = true
+	switch v, err := d.decideIntention(ctx, destination); {
+	case err != nil:
 		d.agent = nil
 		d.note("intentions were not checked, which needs an agent (-http-addr) and service:read on %s: %s", destination, err)
-		return
-	}
-	if check.Allowed {
+	case v.denial != "":
+		d.found(fmt.Sprintf("intentions deny calls from %s to %s", source, destination), "Cause: "+v.denial)
+	case v.ambiguity != "" || v.condition != "":
+		d.note("calls to %s: %s", destination, cmp.Or(v.ambiguity, v.condition))
+	default:
 		d.ok("intentions allow %s to call %s", source, destination)
-		return
 	}
-	// The check also denies a caller whose intention has permissions.
-	var matches map[string][]struct {
-		SourcePeer, DestinationName string
-		Permissions                 []struct{}
-	}
-	if err := client.Get(ctx, "/v1/connect/intentions/match", url.Values{"by": {"source"}, "name": {source}}, &matches); err != nil {
-		d.note("intentions deny some or all calls from %s to %s. Telling which needs intention:read on %s: %s", source, destination, source, err)
-		return
-	}
-	for _, i := range matches[source] {
-		if i.SourcePeer == "" && i.DestinationName == destination {
-			if len(i.Permissions) > 0 {
-				d.note("the intention from %s to %s has HTTP permissions, so it depends on the request. A denied request gets status 403", source, destination)
-				return
-			}
-			break
+}
+
+func (d *envoyDiagnosis) decideIntention(ctx context.Context, destination string) (intentionVerdict, error) {
+	if d.intentions == nil {
+		client, err := d.agent.Client()
+		if err != nil {
+			return intentionVerdict{}, err
 		}
+		d.intentions = &callerIntentions{client: client, caller: d.config.service}
 	}
-	d.found(fmt.Sprintf("intentions deny calls from %s to %s", source, destination),
-		fmt.Sprintf("If they should be allowed, add %s as a source to the service-intentions config entry of %s.", source, destination))
+	ctx, cancel := context.WithTimeout(ctx, intentionTimeout)
+	defer cancel()
+	return d.intentions.decide(ctx, destination, "")
 }

@@ -11,12 +11,10 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"lictor/catalog"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
-	"lictor/internal/mesh/configentry"
 )
 
 // A targetVerdict is what the servers know about calls to a target of a discovery chain.
@@ -315,47 +313,11 @@ func (s *meshSearch) meshGateways(ctx context.Context, datacenter string) gatewa
 	return list
 }
 
-// callerIntentions has the intentions whose source matches the caller, in order of precedence.
-type callerIntentions struct {
-	all []configentry.Intention
-	err error
-}
-
-// intention returns why the caller may not call a service, or how that depends on the request.
+// intention returns why the caller may not call a service or why that is unknown, and how it depends on the request.
 func (s *meshSearch) intention(ctx context.Context, service, datacenter string) (denial, condition string) {
-	if s.intentions == nil {
-		var matches map[string][]configentry.Intention
-		err := s.client.Get(ctx, "/v1/connect/intentions/match", url.Values{"by": {"source"}, "name": {s.caller}}, &matches)
-		s.intentions = &callerIntentions{matches[s.caller], err}
-	}
-	var match configentry.Intention
-	applies := func(i configentry.Intention) bool {
-		return i.SourcePeer == "" && (strings.EqualFold(i.DestinationName, service) || i.DestinationName == "*")
-	}
-	if n := slices.IndexFunc(s.intentions.all, applies); n >= 0 {
-		match = s.intentions.all[n]
-	}
-	var check struct{ Allowed bool }
-	err := s.client.Get(ctx, "/v1/connect/intentions/check", url.Values{"source": {s.caller}, "destination": {service}, "dc": {datacenter}}, &check)
-	name := match.SourceName + " => " + match.DestinationName
-	read := "Read it with lictor config read -kind=service-intentions -name='" + match.DestinationName + "'"
-	allow := fmt.Sprintf("To allow the calls: lictor intention create -replace %s %s", s.caller, service)
-	switch {
-	case len(match.Permissions) > 0:
-		return "", fmt.Sprintf("the intention %s depends on the request, and a request that it denies gets 403. %s", name, read)
-	case err != nil:
+	v, err := s.intentions.decide(ctx, service, datacenter)
+	if err != nil {
 		return "its intentions were not checked: " + readFailure(err), ""
-	case check.Allowed && match.JWT != nil:
-		return "", fmt.Sprintf("the intention %s depends on the request, which needs a valid JWT. %s", name, read)
-	case check.Allowed:
-		return "", ""
-	case s.intentions.err != nil:
-		return fmt.Sprintf("intentions deny %s, or depend on the request. To tell which, the token needs intention:read on %[1]s: %s", s.caller, s.intentions.err), ""
-	case match.Action == "allow":
-		return fmt.Sprintf("the intention %s allows the calls, but datacenter %s denies them. "+
-			"If that lasts, search the servers' logs for \"failed to replicate\"", name, datacenter), ""
-	case match.Action != "":
-		return fmt.Sprintf("the intention %s denies the calls. %s", name, allow), ""
 	}
-	return fmt.Sprintf("no intention allows %s to call %s, and the default is deny. %s", s.caller, service, allow), ""
+	return cmp.Or(v.denial, v.ambiguity), v.condition
 }
