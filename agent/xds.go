@@ -9,7 +9,7 @@ import (
 	"lictor/internal/foundation/logging"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/mesh/xds"
-	"lictor/internal/peering/peermesh"
+	"lictor/internal/peering"
 )
 
 // newXDS returns the xDS service. It shares its leaf certificates with the HTTP API.
@@ -29,7 +29,7 @@ func (a *Agent) newXDS() *xds.Server {
 		Secondary:    a.Cfg.Federate.Primary != a.Cfg.Node.Datacenter,
 		DefaultAllow: cmp.Or(a.Cfg.Mesh.Intentions, defaultPolicy(a.Cfg)) == "allow",
 
-		Agents:           func() peermesh.Agents { return server.PeerAgents(a.pools.lan) },
+		Agents:           func() peering.Agents { return server.PeerAgents(a.pools.lan) },
 		InlineIntentions: a.Cfg.Mesh.Connect.InlineIntentions,
 	})
 	a.onStop(func() error { proxies.Wait(); return nil })

@@ -9,7 +9,6 @@ import (
 	"lictor/internal/grpcserver"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
-	"lictor/internal/peering/peermesh"
 	"lictor/internal/peering/stream"
 	"lictor/raftstore"
 )
@@ -18,15 +17,15 @@ import (
 func (s *Server) newPeering(features *raftstore.FeatureGate) (*peering.Service, *stream.Manager) {
 	dc := s.Settings.Node.Datacenter
 	streams := &stream.Manager{Log: s.Raft, Logger: s.Log.With("module", "agent.server.peering"), Datacenter: dc,
-		Addresses: s.directory.peeringAddresses, Dial: s.DialPeer, Agents: func() peermesh.Agents { return PeerAgents(s.directory.lan) }}
+		Addresses: s.directory.peeringAddresses, Dial: s.DialPeer, Agents: func() peering.Agents { return PeerAgents(s.directory.lan) }}
 	return &peering.Service{Log: s.Raft, Logger: streams.Logger, Enabled: s.Settings.Peering.Enabled, Datacenter: dc, Addresses: s.directory.peeringAddresses,
 		MeshEnabled: s.Settings.Mesh.Connect.Enabled, MeshByDefault: s.Settings.Peering.MeshByDefault,
 		RequireFeature: features.Require, Dialer: streams, Agents: streams.Agents}, streams
 }
 
 // PeerAgents says which members of the LAN pool can serve proxies that peers call.
-func PeerAgents(lan *gossip.Pool) peermesh.Agents {
-	agents, all := peermesh.Agents{}, releases()
+func PeerAgents(lan *gossip.Pool) peering.Agents {
+	agents, all := peering.Agents{}, releases()
 	for _, m := range lan.Members() {
 		if m.Status != gossip.StatusLeft {
 			agents[strings.ToLower(m.Name)] = all.Supports(m.Meta.Release, peering.MeshFeature)

@@ -49,7 +49,7 @@ type cluster struct {
 	mu         sync.Mutex        // guards the fields below
 	tokens     map[string]string // rules by secret
 	down       bool
-	releases   peermesh.Agents
+	releases   peering.Agents
 	registered Registration
 	changed    chan struct{}
 }
@@ -119,7 +119,7 @@ func (c *cluster) local(string) (Registration, <-chan struct{}) {
 	return c.registered, c.changed
 }
 
-func (c *cluster) agents() peermesh.Agents {
+func (c *cluster) agents() peering.Agents {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.releases

@@ -15,7 +15,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/ca"
-	"lictor/internal/peering/peermesh"
+	"lictor/internal/peering"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 	"lictor/internal/view"
@@ -39,7 +39,7 @@ type Options struct {
 	// Leaf is a blocking query for the leaf certificate of a service.
 	Leaf         func(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error)
 	DefaultToken func() string
-	Agents       func() peermesh.Agents
+	Agents       func() peering.Agents
 
 	Node, Datacenter string
 	Server           bool // also serve proxies that are registered in the catalog on other nodes

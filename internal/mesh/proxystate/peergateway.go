@@ -10,6 +10,7 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
+	"lictor/internal/peering"
 	"lictor/internal/peering/peermesh"
 	"lictor/internal/rpc"
 )
@@ -116,8 +117,8 @@ func (b *builder) gatewaysForPeers(gateways []*catalog.Entry) []*catalog.Entry {
 	return slices.DeleteFunc(slices.Clone(gateways), func(e *catalog.Entry) bool { return agents.TooOld(e.Node.Node) })
 }
 
-func (b *builder) agents() peermesh.Agents {
-	return read[peermesh.Agents](b, sourceKey{name: "agent releases"}, b.watch.manager.agentsFeed).required()
+func (b *builder) agents() peering.Agents {
+	return read[peering.Agents](b, sourceKey{name: "agent releases"}, b.watch.manager.agentsFeed).required()
 }
 
 func (m *Manager) agentsFeed(ctx context.Context, publish func(any)) (err error) {

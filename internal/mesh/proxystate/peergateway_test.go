@@ -8,6 +8,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/summary"
 	"lictor/internal/mesh/configentry"
+	"lictor/internal/peering"
 	"lictor/internal/peering/peermesh"
 	"lictor/internal/view"
 )
@@ -15,7 +16,7 @@ import (
 func TestOnlyCallsToPeersAvoidLocalGatewayOfOlderAgent(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		view.Handle(c.manager.Views, summary.ServiceDumpQuery, summary.Service{Gateways: configentry.Gateways{}, Datacenter: "dc1"}.ServiceDump)
-		c.update(func() { c.releases = peermesh.Agents{"current": true, "old": false} })
+		c.update(func() { c.releases = peering.Agents{"current": true, "old": false} })
 		for _, node := range []string{"agentless", "current", "old"} {
 			c.apply(&catalog.Register{Node: node, Address: "192.0.2.1", Service: &catalog.Instance{Kind: catalog.MeshGatewayKind, ID: "g", Service: "g", Port: 1}})
 		}
@@ -40,7 +41,7 @@ func TestOnlyCallsToPeersAvoidLocalGatewayOfOlderAgent(t *testing.T) {
 		}
 		expect("to a peer", 0, "agentless", "current")
 		expect("to a datacenter", 1, "agentless", "current", "old")
-		c.update(func() { c.releases = peermesh.Agents{"current": true, "old": true} })
+		c.update(func() { c.releases = peering.Agents{"current": true, "old": true} })
 		time.Sleep(peermesh.AgentsInterval)
 		expect("after the upgrade", 0, "agentless", "current", "old")
 	})

@@ -42,7 +42,7 @@ func TrustFor(tx *state.Tx, datacenter, peer string) (*catalog.PeerTrust, error)
 // It is not safe for concurrent use.
 type Evaluator struct {
 	Datacenter string
-	Agents     Agents
+	Agents     peering.Agents
 
 	entries  uint64 // the index of the config entries in services
 	services map[string]*evaluation

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"lictor/catalog"
+	"lictor/internal/peering"
 	"lictor/internal/state"
 )
 
@@ -51,7 +52,7 @@ func TestExportedHealth(t *testing.T) {
 		"an empty subset": {commands{sidecar("n", "api", passing),
 			entry("service-resolver", "api", `"DefaultSubset": "a", "Subsets": {"a": {"Filter": "Service.Port == 9"}}`)}, false},
 	} {
-		e := Evaluator{Datacenter: "dc1", Agents: Agents{"old": false}}
+		e := Evaluator{Datacenter: "dc1", Agents: peering.Agents{"old": false}}
 		services, problems := e.Services(newLog(t, c.commands...).DB().Read(), []string{"api", "plain"})
 		if len(services) != 1 || len(problems) > 0 || services["api"].Healthy != c.healthy {
 			t.Errorf("%s: got %d services, %+v and %v, want healthy: %t", name, len(services), services["api"], problems, c.healthy)

@@ -7,10 +7,9 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/mesh/discoverychain"
-	"lictor/internal/peering"
 )
 
-//msgp:ignore Agents Service
+//msgp:ignore Service
 //go:generate go tool msgp -o peermesh_gen.go -tests=false -io=false
 
 // Proxies use the queries only once ca.Roots.PeerMesh is set, which keeps older servers out of the cluster.
@@ -37,11 +36,8 @@ type Name struct{ Peer, Service string }
 // A Service serves the queries that depend on the server's configuration.
 type Service struct{ Datacenter string }
 
-// AgentsInterval is how often Agents are read again.
+// AgentsInterval is how often peering.Agents are read again.
 const AgentsInterval = 2 * time.Second
-
-// Agents says which agents can serve proxies that peers call.
-type Agents = peering.Agents
 
 // IsLocal reports whether a target is in this datacenter's mesh. A gateway passes a peer's traffic to no other.
 func IsLocal(t *discoverychain.Target, datacenter string) bool {

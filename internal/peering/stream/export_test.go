@@ -13,7 +13,6 @@ import (
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/peering"
-	"lictor/internal/peering/peermesh"
 	"lictor/internal/state"
 )
 
@@ -31,7 +30,7 @@ func TestGatewayIsExportedOnceItsAgentIsUpgraded(t *testing.T) {
 		tx.Commit()
 		upgraded, conn := false, bufferConn{data: new(bytes.Buffer)}
 		manager := &Manager{Log: log, Datacenter: "dc1", Addresses: func() []string { return nil },
-			Agents: func() peermesh.Agents { return peermesh.Agents{"current": true, "old": upgraded} }}
+			Agents: func() peering.Agents { return peering.Agents{"current": true, "old": upgraded} }}
 		e := &exporter{session: &session{Manager: manager, peer: peer, conn: conn}}
 		expectSent := func(want ...string) {
 			t.Helper()
@@ -74,7 +73,7 @@ func BenchmarkExportRound(b *testing.B) {
 	peering.Peerings.Insert(tx, peer)
 	ca.RootTable.Insert(tx, &ca.Root{ID: "root", Active: true, ExternalTrustDomain: "near", RootCert: string(must(os.ReadFile("../testdata/roots/rsa.pem")))})
 	tx.Commit()
-	manager := &Manager{Log: log, Datacenter: "dc1", Agents: func() peermesh.Agents { return peermesh.Agents{"server": true} }}
+	manager := &Manager{Log: log, Datacenter: "dc1", Agents: func() peering.Agents { return peering.Agents{"server": true} }}
 	e := &exporter{session: &session{Manager: manager, peer: peer, conn: bufferConn{data: new(bytes.Buffer)}}}
 	if err := e.round(log.DB().Read()); err != nil || len(e.mesh.services) != len(services) {
 		b.Fatalf("%d mesh services, %v", len(e.mesh.services), err)

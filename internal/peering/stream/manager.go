@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"lictor/internal/peering"
-	"lictor/internal/peering/peermesh"
 	"lictor/internal/state"
 )
 
@@ -26,7 +25,7 @@ type Manager struct {
 	Logger     *slog.Logger
 	Datacenter string
 	Addresses  func() []string // gRPC TLS addresses of this cluster's servers
-	Agents     func() peermesh.Agents
+	Agents     func() peering.Agents
 	Dial       func(ctx context.Context, address string) (net.Conn, error)
 
 	mu      sync.Mutex      // guards leading, and orders adding tasks before waiting for them

@@ -17,7 +17,7 @@ import (
 // meshExport is what an exporter has sent about this cluster's mesh.
 type meshExport struct {
 	evaluator peermesh.Evaluator
-	agents    peermesh.Agents
+	agents    peering.Agents
 	agentsAt  time.Time
 	trust     *catalog.PeerTrust
 	gateways  []catalog.PeerGateway
