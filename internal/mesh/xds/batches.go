@@ -57,6 +57,9 @@ func (d *deltaState) queueNewClusters(set resources.Set) {
 	}
 	members := aggregateMembers(set)
 	urgent := d.urgentClusters(set.Authorizers, members)
+	for _, name := range set.Shielded {
+		urgent[name] = true // an early batch would be open until the last one lets the listener go
+	}
 	for _, c := range set.Clusters {
 		if t := c.GetType(); !d.endpoints.started && (t == clusterv3.Cluster_STRICT_DNS || t == clusterv3.Cluster_LOGICAL_DNS) {
 			urgent[c.Name] = true // Envoy withholds cluster ACKs while it resolves a hostname, and probe needs a subscription to endpoints

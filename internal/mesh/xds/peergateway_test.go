@@ -76,3 +76,22 @@ func TestGatewayWhileCACannotSign(t *testing.T) {
 		})
 	}
 }
+
+// Until the listener closes the cluster of an HTTP export, any connection that names it gets the gateway's certificate.
+func TestExportedClusterIsNotQueued(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		snap, api := unsignedGateway(newTestAgent(t))
+		snap.Leaf = &ca.Leaf{CertPEM: "leaf"}
+		set, err := new(resources.Proxy).Generate(snap, 36, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		x := connected(t)
+		if err := x.setAll(set); err != nil {
+			t.Fatal(err)
+		}
+		if queued := x.queue.remaining(); len(queued) != 1 || !strings.HasPrefix(queued[0], "db.") {
+			t.Errorf("queued %v, want the TCP export and not %s", queued, api)
+		}
+	})
+}
