@@ -18,6 +18,7 @@ func buildSidecar(b *builder) {
 		b.implicitUpstreams()
 		b.importedUpstreams()
 		b.putAliasesLast()
+		b.markOptionalTargets()
 		b.virtualIPs()
 		b.passthroughAddresses()
 		b.destinations()

@@ -92,6 +92,8 @@ type Target struct {
 	// PeerGateways is non-zero for an imported HTTP service, which may have a router. It has the gateways of Instances with their own
 	// health. In Instances, they are also critical while the default route is.
 	PeerGateways EndpointKey
+	// Optional means that a starting proxy need not wait for these endpoints; see markOptionalTargets.
+	Optional bool
 	// Passthrough lists the sorted addresses of the instances with DialedDirectly, in transparent mode. An address appears
 	// once per snapshot.
 	Passthrough []string

@@ -90,6 +90,43 @@ func (u *Upstream) leadsToPeer() bool {
 	return false
 }
 
+// markOptionalTargets marks the targets in other datacenters to which only unregistered names lead. The application may never call
+// such a name, and a leftover entry can point to a datacenter that is gone.
+func (b *builder) markOptionalTargets() {
+	var aliases []*Upstream
+	needed := map[EndpointKey]bool{}
+	for _, u := range b.Upstreams {
+		var remote []EndpointKey
+		for _, t := range u.Targets {
+			if t.Instances != (EndpointKey{}) && t.Instances.Datacenter != b.Datacenter {
+				remote = append(remote, t.Instances)
+			}
+		}
+		if len(remote) > 0 && b.hasOnlyRoutingEntries(u) {
+			aliases = append(aliases, u)
+			continue
+		}
+		for _, key := range remote {
+			needed[key] = true
+		}
+	}
+	for _, u := range aliases {
+		for id, t := range u.Targets {
+			t.Optional = t.Instances.Datacenter != b.Datacenter && !needed[t.Instances]
+			u.Targets[id] = t
+		}
+	}
+}
+
+// hasOnlyRoutingEntries checks the instances first, which spares most proxies another subscription.
+func (b *builder) hasOnlyRoutingEntries(u *Upstream) bool {
+	if !u.Implicit || u.UnregisteredAuthorizer {
+		return false
+	}
+	instances := b.endpoints(EndpointKey{Datacenter: b.Datacenter, Service: u.DestinationName, Connect: true})
+	return len(instances) == 0 && !slices.Contains(b.allowedUpstreams(topology.UpstreamsRequest{}), u.DestinationName)
+}
+
 // virtualIPs sets Upstream.VirtualIPs. Envoy rejects a listener that matches an address twice, so the first claim wins. The
 // addresses that the servers assigned come before those that instances declare.
 func (b *builder) virtualIPs() {
