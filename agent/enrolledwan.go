@@ -78,7 +78,8 @@ func (w enrolledWAN) start() error {
 	return nil
 }
 
-// exclude isolates the servers of retired datacenters, and this datacenter's removed ones. The leader then drops them from the pool.
+// exclude isolates the servers of retired datacenters, and this datacenter's removed ones. Once they have failed, it drops them from
+// the pool. Each server does so, because a broadcast is easily spent on the isolated ones.
 // A retired datacenter only isolates the others: the join loop never returns to servers that were dropped.
 func (w enrolledWAN) exclude(tx *state.Tx, f *enrollment.Federation) {
 	own, wan := w.Cfg.Node.Datacenter, w.pools.wan
@@ -89,7 +90,7 @@ func (w enrolledWAN) exclude(tx *state.Tx, f *enrollment.Federation) {
 			continue
 		}
 		fingerprints = append(fingerprints, gossip.Fingerprint(m.Name, m.Meta.ID))
-		if m.Status == gossip.StatusFailed && w.IsLeader() && !f.IsRetired(own) {
+		if m.Status == gossip.StatusFailed && !f.IsRetired(own) {
 			ctx, cancel := context.WithTimeout(w.ctx, federation.ForceLeaveTimeout)
 			if err := wan.ForceLeave(ctx, m.Name, true); err != nil && !errors.Is(err, gossip.ErrNoMember) && w.pools.active() {
 				w.Log.Warn("failed to drop a retired server from the WAN pool", "server", m.Name, "error", err)

@@ -176,15 +176,17 @@ func TestSecondaryWorksAloneAndCatchesUp(t *testing.T) {
 	})
 }
 
-// Much gossip is lost on the retired servers, so the leader's prune often overtakes a failure. Serf then sleeps with its lock held,
-// which hangs a test under fake time.
+// Much gossip is lost on the retired servers, so one server's prune often misses another, or overtakes the failure there. Serf then
+// sleeps with its lock held, which hangs a test under fake time.
 func TestRetiredServersAreDroppedWithoutBlockingGossip(t *testing.T) {
 	runEnrolledFederation(t, 2, 3, func(f *enrolledFederation) {
 		dc1 := f.enrolled[0]
 		dc1.operate("PUT", "/datacenter/retire", `{"Name": "dc2", "Force": true}`)
 		dc1.Sleep(5 * time.Minute) // failure detection is slow with half of the members gone
-		if members := dc1.Leader().Get("/v1/agent/members?wan=1"); strings.Contains(members, `"Name":"dc2-`) {
-			f.Errorf("the leader still lists a retired server: %s", members)
+		for _, n := range dc1.servers() {
+			if members := n.Get("/v1/agent/members?wan=1"); strings.Contains(members, `"Name":"dc2-`) {
+				f.Errorf("%s still lists a retired server: %s", n.Name, members)
+			}
 		}
 		f.enrolled[1].killAll()
 	})
