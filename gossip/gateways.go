@@ -19,7 +19,7 @@ import (
 const (
 	// gatewayCheckInterval is the time between checks of which datacenters the gateways serve.
 	gatewayCheckInterval = time.Second
-	// gatewayRetryInterval is the time between attempts to find a live server of a served datacenter that has none.
+	// gatewayRetryInterval is the time between joins of failed datacenters and of newly connected members.
 	gatewayRetryInterval = 10 * time.Second
 	// noAddress is a placeholder, because memberlist joins only addresses.
 	noAddress = "0.0.0.0:0"
@@ -96,10 +96,11 @@ func (e gatewayJoinError) Error() string {
 	return strings.NewReplacer(anyServerOf(e.datacenter), name, noAddress, name).Replace(e.cause.Error())
 }
 
-// watchGateways rejoins a datacenter when the gateways start to serve it or it has failed, and closes its connections when they stop.
-// It also closes those to members that have left or were reaped. It runs until the instance stops.
+// watchGateways rejoins a datacenter when the gateways start to serve it, it has failed or its connections are new. It closes them
+// when the gateways stop serving it, and also those to members that have left or were reaped. It runs until the instance stops.
 func (p *Pool) watchGateways(in *instance) {
 	var before map[string]bool
+	var synced []*trackedConn
 	retried := time.Now()
 	for retry.Sleep(in.ctx, gatewayCheckInterval) == nil {
 		conns := in.transport.gatewayConns()
@@ -121,9 +122,8 @@ func (p *Pool) watchGateways(in *instance) {
 		if time.Since(retried) >= gatewayRetryInterval && in.serf.State() == serf.SerfAlive {
 			retried = time.Now()
 			p.retryFailedDatacenters(in, served)
-			if p.hasUnknownPeer(conns, served) {
-				in.tasks.Go(func() { p.pushPull(in.serf) })
-			}
+			p.rejoinSome(in, &in.tasks, p.newlyConnected(conns, synced))
+			synced = conns
 		}
 	}
 }
@@ -139,15 +139,19 @@ func (p *Pool) retryFailedDatacenters(in *instance, served map[string]bool) {
 	}
 }
 
-// hasUnknownPeer reports whether a served datacenter has a connection, but no member. This server has then missed its join, as a
-// secondary does before its own gateway runs. A member must confirm the join: joining the peer would skip the checks of Reconnect.
-func (p *Pool) hasUnknownPeer(conns []*trackedConn, served map[string]bool) bool {
-	known := map[string]bool{}
-	for _, m := range p.Members() {
-		_, datacenter := splitName(m.Name)
-		known[datacenter] = true
+// newlyConnected returns the addresses, by name, of the live members to which conns has a packet connection that earlier lacks.
+// Broadcasts to them may have been lost until then, as they are before a gateway runs, and memberlist does not repeat them.
+func (p *Pool) newlyConnected(conns, earlier []*trackedConn) map[string]string {
+	members := map[string]string{}
+	for _, c := range conns {
+		if c.node == "" || slices.Contains(earlier, c) {
+			continue
+		}
+		if m, ok := p.Member(c.node + "." + c.datacenter); ok && m.Status == StatusAlive {
+			members[m.Name] = m.AddrPort().String()
+		}
 	}
-	return slices.ContainsFunc(conns, func(c *trackedConn) bool { return served[c.datacenter] && !known[c.datacenter] })
+	return members
 }
 
 // failedDatacenters returns the failed members of each datacenter that has no live one.

@@ -323,6 +323,31 @@ func TestSecondaryLearnsOfAJoinThatItMissed(t *testing.T) {
 	}
 }
 
+// Memberlist does not repeat a broadcast that it has spent on routes that did not work. If that was a refutation, a healthy server
+// fails. A tag update is the same message. Each round could pass by the chance of a periodic push/pull.
+func TestBroadcastThatWasLostWithoutGatewaysArrivesAfterwards(t *testing.T) {
+	tier.Slow(t)
+	for range 10 {
+		withGateways(t, func(g *fakeGateways) {
+			primary, secondary := g.server("dc1", 1), g.server("dc2", 1)
+			g.joinPrimary(secondary)
+			time.Sleep(2 * gatewayRetryInterval)
+			g.setServed("dc1", false)
+			tags := secondary.cfg.Tags
+			tags.Ports.GRPC = 8502
+			if err := secondary.SetTags(g.t.Context(), tags); err != nil {
+				g.t.Fatal(err)
+			}
+			time.Sleep(5 * time.Second)
+			g.setServed("dc1", true)
+			g.until(gatewayRetryInterval+10*time.Second, "dc1 has the update", func() bool {
+				m, _ := primary.Member("node1.dc2")
+				return m.Meta.Ports.GRPC == 8502
+			})
+		})
+	}
+}
+
 func TestOnlyAWhollyFailedDatacenterIsRetriedSooner(t *testing.T) {
 	member := func(name string, status Status) Member { return Member{Name: name, Status: status} }
 	got := failedDatacenters([]Member{member("a.dc1", StatusFailed), member("b.dc1", StatusAlive), member("c.dc1", StatusFailed),
