@@ -11,11 +11,13 @@ import (
 
 	"lictor/internal/foundation/linger"
 	"lictor/internal/foundation/ratelimit"
+	"lictor/internal/foundation/sys/socket"
 )
 
 // ConnLimiter limits connections per client address. An address at its limit gets further connections for one request each, while
 // fewer than the limit are busy, so that a program that leaks idle connections cannot lock out its host. Those further connections
 // are always busy, so an address holds at most twice the limit. No idle connection is closed: its client may be about to send.
+// An address gets a further connection only while more file descriptors are free than it holds, so that it cannot lock out others.
 type ConnLimiter struct {
 	max      atomic.Int64 // 0 means no limit
 	log      *slog.Logger
@@ -87,7 +89,7 @@ func (c *ConnLimiter) add(conn net.Conn, tracked *connection, limit int) bool {
 	// Reads whose clients have closed have a limit of their own, so that they cannot lock out the retries.
 	open := from.conns - c.closed.Reads(tracked.host)
 	tracked.oneRequest = limit > 0 && open >= limit
-	if tracked.oneRequest && open-int(from.idle.Load()) >= limit {
+	if tracked.oneRequest && (open-int(from.idle.Load()) >= limit || socket.FreeDescriptors(conn, socket.Client) <= open) {
 		return false
 	}
 	from.conns++

@@ -73,7 +73,7 @@ func (l countingListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		admitted, atLimit := l.counter.admit(conn, connsPerFreeDescriptor*freeDescriptors(conn, Client))
+		admitted, atLimit := l.counter.admit(conn, connsPerFreeDescriptor*FreeDescriptors(conn, Client))
 		if admitted != nil {
 			return admitted, nil
 		}

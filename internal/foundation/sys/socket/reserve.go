@@ -31,16 +31,16 @@ func (l reservingListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if freeDescriptors(conn, l.priority) > 0 {
+		if FreeDescriptors(conn, l.priority) > 0 {
 			return conn, nil
 		}
 		_ = conn.Close() // it was never used
 	}
 }
 
-// freeDescriptors returns the number of descriptors from that of a new connection up to the reserve. A new descriptor has the lowest
+// FreeDescriptors returns the number of descriptors from that of a new connection up to the reserve. A new descriptor has the lowest
 // free number, so the reserve is the highest numbers and nothing needs to be counted.
-func freeDescriptors(conn net.Conn, p Priority) int {
+func FreeDescriptors(conn net.Conn, p Priority) int {
 	const plenty = 1 << 24
 	descriptor, limit, known := descriptorOf(conn)
 	if !known {
