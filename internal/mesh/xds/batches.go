@@ -55,11 +55,11 @@ func (d *deltaState) queueNewClusters(set resources.Set) {
 	if !d.clusters.names[wildcard] || !d.clusters.hasResponded() || !d.listeners.hasResponded() {
 		return
 	}
+	if set.Shielded {
+		return // the clusters of new HTTP exports would be open until the last batch lets the listener go
+	}
 	members := aggregateMembers(set)
 	urgent := d.urgentClusters(set.Authorizers, members)
-	for _, name := range set.Shielded {
-		urgent[name] = true // an early batch would be open until the last one lets the listener go
-	}
 	for _, c := range set.Clusters {
 		if t := c.GetType(); !d.endpoints.started && (t == clusterv3.Cluster_STRICT_DNS || t == clusterv3.Cluster_LOGICAL_DNS) {
 			urgent[c.Name] = true // Envoy withholds cluster ACKs while it resolves a hostname, and probe needs a subscription to endpoints

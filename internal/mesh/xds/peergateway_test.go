@@ -78,9 +78,10 @@ func TestGatewayWhileCACannotSign(t *testing.T) {
 }
 
 // Until the listener closes the cluster of an HTTP export, any connection that names it gets the gateway's certificate.
-func TestExportedClusterIsNotQueued(t *testing.T) {
+// The listener also names the clusters of TCP exports, so it would wait for their batches.
+func TestGatewayWithHTTPExportQueuesNoCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		snap, api := unsignedGateway(newTestAgent(t))
+		snap, _ := unsignedGateway(newTestAgent(t))
 		snap.Leaf = &ca.Leaf{CertPEM: "leaf"}
 		set, err := new(resources.Proxy).Generate(snap, 36, nil)
 		if err != nil {
@@ -90,8 +91,8 @@ func TestExportedClusterIsNotQueued(t *testing.T) {
 		if err := x.setAll(set); err != nil {
 			t.Fatal(err)
 		}
-		if queued := x.queue.remaining(); len(queued) != 1 || !strings.HasPrefix(queued[0], "db.") {
-			t.Errorf("queued %v, want the TCP export and not %s", queued, api)
+		if queued := x.queue.remaining(); len(queued) > 0 {
+			t.Errorf("queued %v, want none", queued)
 		}
 	})
 }
