@@ -175,6 +175,7 @@ func sameConfig(a, b *proxystate.Snapshot) bool {
 }
 
 func (c *configuration) generate() error {
+	c.generator.Starting = !c.delta.clusters.hasResponded()
 	set, err := c.generator.Generate(c.snapshot, c.envoy, c.rejections)
 	if err != nil {
 		return err

@@ -1,24 +1,24 @@
 package xds
 
 import (
-	"slices"
-	"strings"
+	"log/slog"
 	"testing"
 	"testing/synctest"
-
-	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	"time"
 
 	"lictor/catalog"
-	"lictor/internal/mesh/xds/resources"
+	"lictor/internal/mesh/proxystate"
 )
 
 // A starting Envoy opens no listener until each cluster has an assignment, or xds_fetch_timeout_ms has passed.
+// In a running Envoy, an empty assignment would let a changed route replace a working one before the endpoints are known.
 func TestAliasOfUnreachableDatacenterDelaysNoStart(t *testing.T) {
 	for name, tc := range map[string]struct {
-		registered, shared, resumes, starts bool
+		registered, shared, resumes, runs, starts bool
 	}{
 		"new Envoy":                     {starts: true},
 		"Envoy has endpoints":           {resumes: true},
+		"Envoy runs already":            {runs: true},
 		"the alias has an instance":     {registered: true},
 		"an upstream needs the cluster": {shared: true},
 	} {
@@ -37,11 +37,25 @@ func TestAliasOfUnreachableDatacenterDelaysNoStart(t *testing.T) {
 				}
 				a.setSidecar(webSidecar(catalog.Proxy{Mode: "transparent"}))
 				snap := a.snapshot()
-				proxy := resources.Proxy{HasCluster: func(string) bool { return tc.resumes }}
-				set, err := proxy.Generate(snap, 36, nil)
-				a.check(err)
-				isRemote := func(e *endpointv3.ClusterLoadAssignment) bool { return strings.Contains(e.ClusterName, ".dc9.") }
-				if got := slices.ContainsFunc(set.Endpoints, isRemote); got != tc.starts {
+				remote := snap.Upstreams[0].Chain.Targets["api.default.default.dc9"].Name
+				c := newConfiguration(a.server, proxystate.Identity{ID: "web-proxy"}, 36, slog.New(slog.DiscardHandler))
+				defer c.close()
+				clusters := &request{TypeUrl: clusterType}
+				if tc.resumes {
+					clusters.InitialResourceVersions = map[string]string{remote: "1"}
+				}
+				a.check(c.receive(clusters))
+				if tc.runs {
+					earlier := *snap
+					earlier.Upstreams = nil
+					c.setSnapshot(&earlier)
+					c.responses(time.Now())
+				}
+				c.setSnapshot(snap)
+				if c.delta.clusters.desired[remote] == nil {
+					t.Fatalf("the cluster %s is missing", remote)
+				}
+				if got := c.delta.endpoints.desired[remote] != nil; got != tc.starts {
 					t.Errorf("the remote cluster has an assignment: %t, want %t", got, tc.starts)
 				}
 			})
