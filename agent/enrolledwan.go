@@ -84,6 +84,7 @@ func (w enrolledWAN) start() error {
 func (w enrolledWAN) exclude(tx *state.Tx, f *enrollment.Federation) {
 	own, wan := w.Cfg.Node.Datacenter, w.pools.wan
 	var fingerprints []uint64
+	var failed []string
 	for _, m := range wan.Members() {
 		dc := m.Meta.Datacenter
 		if !f.Separates(own, dc) && (dc != own || !enrollment.IsEvicted(tx, strings.TrimSuffix(m.Name, "."+own), m.Meta.ID)) {
@@ -91,14 +92,17 @@ func (w enrolledWAN) exclude(tx *state.Tx, f *enrollment.Federation) {
 		}
 		fingerprints = append(fingerprints, gossip.Fingerprint(m.Name, m.Meta.ID))
 		if m.Status == gossip.StatusFailed && !f.IsRetired(own) {
-			ctx, cancel := context.WithTimeout(w.ctx, federation.ForceLeaveTimeout)
-			if err := wan.ForceLeave(ctx, m.Name, true); err != nil && !errors.Is(err, gossip.ErrNoMember) && w.pools.active() {
-				w.Log.Warn("failed to drop a retired server from the WAN pool", "server", m.Name, "error", err)
-			}
-			cancel()
+			failed = append(failed, m.Name)
 		}
 	}
-	wan.Exclude(fingerprints)
+	wan.Exclude(fingerprints) // first, because each prune waits for its broadcast
+	for _, name := range failed {
+		ctx, cancel := context.WithTimeout(w.ctx, federation.ForceLeaveTimeout)
+		if err := wan.ForceLeave(ctx, name, true); err != nil && !errors.Is(err, gossip.ErrNoMember) && w.pools.active() {
+			w.Log.Warn("failed to drop a retired server from the WAN pool", "server", name, "error", err)
+		}
+		cancel()
+	}
 }
 
 // separatedFrom implements gossip.Config.RefusesDatacenter.
