@@ -55,8 +55,8 @@ func (d *deltaState) queueNewClusters(set resources.Set) {
 	if !d.clusters.names[wildcard] || !d.clusters.hasResponded() || !d.listeners.hasResponded() {
 		return
 	}
-	if set.Shielded {
-		return // the clusters of new HTTP exports would be open until the last batch lets the listener go
+	if set.OpenBySNI {
+		return // the cluster of a new or former HTTP export would be open until the last batch
 	}
 	members := aggregateMembers(set)
 	urgent := d.urgentClusters(set.Authorizers, members)

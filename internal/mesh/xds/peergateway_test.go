@@ -2,6 +2,7 @@ package xds
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -77,22 +78,28 @@ func TestGatewayWhileCACannotSign(t *testing.T) {
 	}
 }
 
-// Until the listener closes the cluster of an HTTP export, any connection that names it gets the gateway's certificate.
-// The listener also names the clusters of TCP exports, so it would wait for their batches.
-func TestGatewayWithHTTPExportQueuesNoCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		snap, _ := unsignedGateway(newTestAgent(t))
-		snap.Leaf = &ca.Leaf{CertPEM: "leaf"}
-		set, err := new(resources.Proxy).Generate(snap, 36, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		x := connected(t)
-		if err := x.setAll(set); err != nil {
-			t.Fatal(err)
-		}
-		if queued := x.queue.remaining(); len(queued) > 0 {
-			t.Errorf("queued %v, want none", queued)
-		}
-	})
+// Unless the listener closes the cluster of an HTTP export, any connection that names it gets the gateway's certificate.
+// Batches would delay the listener of a new export, and the removal of the cluster of a former one.
+func TestMeshGatewayQueuesNoCluster(t *testing.T) {
+	for name, withHTTP := range map[string]bool{"with an HTTP export": true, "after the last HTTP export": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				snap, _ := unsignedGateway(newTestAgent(t))
+				snap.Leaf = &ca.Leaf{CertPEM: "leaf"}
+				exports := &snap.MeshGateway.Peering.Exports
+				*exports = slices.DeleteFunc(*exports, func(s proxystate.ExportedService) bool { return !withHTTP && !s.WithoutTLS })
+				set, err := new(resources.Proxy).Generate(snap, 36, nil)
+				if err != nil || len(set.Clusters) == 0 {
+					t.Fatalf("generated %d clusters, error %v", len(set.Clusters), err)
+				}
+				x := connected(t)
+				if err := x.setAll(set); err != nil {
+					t.Fatal(err)
+				}
+				if queued := x.queue.remaining(); len(queued) > 0 {
+					t.Errorf("queued %v, want none", queued)
+				}
+			})
+		})
+	}
 }

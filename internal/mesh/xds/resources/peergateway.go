@@ -50,7 +50,6 @@ func (g meshGateway) addExports() (chains []*listenerv3.FilterChain) {
 	}
 	if slices.Sort(names); len(names) > 0 {
 		chains = append(chains, filterChain(matchSNI(nameSet{}.claim(names)...), g.closedFilters()...))
-		g.set.Shielded = true
 	}
 	return chains
 }
