@@ -1,13 +1,18 @@
 package xds
 
 import (
+	"fmt"
 	"log/slog"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+
 	"lictor/catalog"
 	"lictor/internal/mesh/proxystate"
+	"lictor/internal/mesh/xds/resources"
 )
 
 // A starting Envoy opens no listener until each cluster has an assignment, or xds_fetch_timeout_ms has passed.
@@ -57,6 +62,50 @@ func TestAliasOfUnreachableDatacenterDelaysNoStart(t *testing.T) {
 				}
 				if got := c.delta.endpoints.desired[remote] != nil; got != tc.starts {
 					t.Errorf("the remote cluster has an assignment: %t, want %t", got, tc.starts)
+				}
+			})
+		})
+	}
+}
+
+// Envoy acknowledges no cluster while one waits for endpoints, so a running proxy would get no further changes of clusters.
+func TestAliasOfUnreachableDatacenterHasBoundedFetchTimeout(t *testing.T) {
+	const envoyDefault = 15 * time.Second
+	for _, tc := range []struct {
+		configured time.Duration
+		registered bool
+		want       time.Duration
+	}{
+		{configured: 0, want: envoyDefault},
+		{configured: time.Hour, want: envoyDefault},
+		{configured: time.Second, want: time.Second},
+		{configured: 0, registered: true, want: 0},
+		{configured: time.Hour, registered: true, want: time.Hour},
+	} {
+		t.Run(fmt.Sprintf("%v registered=%t", tc.configured, tc.registered), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := newTestAgent(t)
+				a.put(`{"Kind":"service-intentions","Name":"alias","Sources":[{"Name":"web","Action":"allow"}]}`)
+				a.put(`{"Kind":"service-resolver","Name":"alias","Redirect":{"Service":"api","Datacenter":"dc9"}}`)
+				if tc.registered {
+					a.setInstance("alias", "v1", 1)
+				}
+				config := map[string]any{"xds_fetch_timeout_ms": tc.configured.Milliseconds()}
+				a.setSidecar(webSidecar(catalog.Proxy{Mode: "transparent", Config: config}))
+				snap := a.snapshot()
+				set, err := new(resources.Proxy).Generate(snap, 36, nil)
+				a.check(err)
+				remote := snap.Upstreams[0].Chain.Targets["api.default.default.dc9"].Name
+				i := slices.IndexFunc(set.Clusters, func(c *clusterv3.Cluster) bool { return c.Name == remote })
+				if i < 0 {
+					t.Fatalf("the cluster %s is missing", remote)
+				}
+				got := envoyDefault
+				if timeout := set.Clusters[i].EdsClusterConfig.EdsConfig.InitialFetchTimeout; timeout != nil {
+					got = timeout.AsDuration()
+				}
+				if got != tc.want {
+					t.Errorf("Envoy waits %v for the remote endpoints, want %v", got, tc.want)
 				}
 			})
 		})

@@ -32,6 +32,14 @@ func (g *generator) adsSource() *corev3.ConfigSource {
 	return source
 }
 
+// limitFetchTimeout falls back to Envoy's default where xds_fetch_timeout_ms is longer or unlimited.
+func limitFetchTimeout(source *corev3.ConfigSource) {
+	const envoyDefault = 15 * time.Second
+	if timeout := source.InitialFetchTimeout.AsDuration(); timeout == 0 || timeout > envoyDefault {
+		source.InitialFetchTimeout = nil
+	}
+}
+
 // sharedADSSource ignores xds_fetch_timeout_ms, because Envoy shares a secret or filter only among equal sources.
 func sharedADSSource() *corev3.ConfigSource {
 	return &corev3.ConfigSource{
