@@ -192,6 +192,24 @@ func TestRetiredServersAreDroppedWithoutBlockingGossip(t *testing.T) {
 	})
 }
 
+// These servers have failed already, so each remaining server isolates and prunes them in one pass.
+func TestRetiringAFailedDatacenterDropsItsServers(t *testing.T) {
+	runEnrolledFederation(t, 2, 3, func(f *enrolledFederation) {
+		dc1 := f.enrolled[0]
+		f.enrolled[1].killAll()
+		dc1.Sleep(5 * time.Minute) // failure detection is slow with half of the members gone
+		dc1.operate("PUT", "/datacenter/retire", `{"Name": "dc2"}`)
+		dc1.operate("PUT", "/rotate-wan-key", "")
+		dc1.Sleep(time.Minute)
+		for _, n := range dc1.servers() {
+			const path = "/v1/agent/members?wan=1"
+			if members := n.Get(path); strings.Contains(members, `"Name":"dc2-`) || n.countAlive(path) != 3 {
+				f.Errorf("%s should list only the three live servers: %s", n.Name, members)
+			}
+		}
+	})
+}
+
 func TestRetirementSurvivesARestore(t *testing.T) {
 	runEnrolledFederation(t, 3, 1, func(f *enrolledFederation) {
 		dc1, dc2, dc3 := f.enrolled[0], f.enrolled[1], f.enrolled[2]
