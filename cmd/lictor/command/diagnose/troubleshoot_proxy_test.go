@@ -86,6 +86,10 @@ func TestTroubleshootProxy(t *testing.T) {
 			`"health_status":{%s},"stats":[{"name":"cx_connect_fail","value":"%d"},{"name":"cx_total","value":"9"}]}]}]}`,
 			strings.TrimPrefix(address, "127.0.0.1:"), health, failures)
 	}
+	withApp := func(address string, failures int) string {
+		app := strings.Replace(host(address, "", failures), `{"cluster_statuses":[{"name":"db"`, `,{"name":"local_app"`, 1)
+		return strings.TrimSuffix(host(reachable, "", 0), "]}") + app
+	}
 	tcp, local := mockEnvoyListener("db", `{"cluster":"db"}`), cluster("db", "db.default.dc1.internal.x.consul")
 	peer := mockEnvoyDump(tcp, cluster("db", "db.default.default.west.external.x.consul"))
 	rejected := func(age time.Duration, details string) string {
@@ -113,6 +117,9 @@ func TestTroubleshootProxy(t *testing.T) {
 		"peer":             {responses{"/config_dump": peer}, 0, "The peer's intentions decide"},
 		"peer's gateway":   {responses{"/config_dump": peer, "/clusters": host(closed, "", 2)}, 1, "mesh gateway at " + closed + " is unreachable"},
 		"past failures":    {responses{"/clusters": host(reachable, "", 2)}, 0, "now, but 2 of 9 connections have failed since Envoy started"},
+		"application":      {responses{"/clusters": withApp(reachable, 0)}, 0, "application accepts connections at " + reachable},
+		"uncalled and off": {responses{"/clusters": withApp(closed, 0)}, 0, "application does not listen at " + closed},
+		"called and off":   {responses{"/clusters": withApp(closed, 2)}, 1, "application at " + closed + " is unreachable"},
 		"past rejection":   {responses{"/config_dump": rejected(time.Hour, "bad"), "/stats": `{"stats":[{"name":"a.update_rejected","value":2}]}`}, 0, "started: 2"},
 		"key in a reason":  {responses{"/config_dump": rejected(0, `bad: key { inline_string: PRIVATE }`)}, 1, "bad: key\n"},
 		"token and escape": {responses{"/config_dump": rejected(0, `\u001b[2J `+mockProxyToken)}, 1, "[2J <hidden>"},

@@ -51,7 +51,6 @@ func TestTroubleshootProxy(t *testing.T) {
 	m.askEnvoy(web, "proxy -upstream-envoy-id=absent", "has no healthy endpoint")
 
 	// An application that does not listen, and then does.
-	m.askEnvoy(db, "proxy -upstream-envoy-id=none", "the local application does not listen at "+loopback(dbPort))
 	eventually(t, "db's sidecar fails to connect", func() error {
 		_ = tcpStream().once(web.dial)
 		return atLeast(m.sum(db.Envoy, `^cluster\.local_app\.upstream_cx_connect_fail$`), 1)
