@@ -39,10 +39,12 @@ type podCluster struct {
 }
 
 // startPodCluster starts the servers, with more top-level settings, and allows web to call api.
+// The tests choose each pod's server, so load balancing is off: it would move pods in any test that takes over 30 s.
 func startPodCluster(t *testing.T, settings object) *podCluster {
 	c := &podCluster{t: t, Cluster: proccluster.New(t, proccluster.Config{Servers: 3, Token: managementToken, Settings: with(object{
-		"connect": object{"enabled": true, "enable_dataplane": true},
-		"acl":     object{"enabled": true, "default_policy": "deny", "tokens": object{"initial_management": managementToken, "agent": managementToken}},
+		"performance": object{"enable_xds_load_balancing": false},
+		"connect":     object{"enabled": true, "enable_dataplane": true},
+		"acl":         object{"enabled": true, "default_policy": "deny", "tokens": object{"initial_management": managementToken, "agent": managementToken}},
 	}, settings)})}
 	subnet := subnets.Add(1)
 	for i, s := range c.Servers {

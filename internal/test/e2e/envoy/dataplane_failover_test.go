@@ -73,7 +73,7 @@ func TestDataplaneQuorumIsLost(t *testing.T) {
 // With eight registered proxies, a server keeps at most three pods. So seven pods need all three servers.
 func TestDataplanePodsSpreadAfterRollingRestart(t *testing.T) {
 	t.Parallel()
-	c := startPodCluster(t, nil)
+	c := startPodCluster(t, object{"performance": object{}}) // the defaults, with load balancing
 	var pods []*pod
 	for i := range 7 {
 		pods = append(pods, c.startLightPod(fmt.Sprint("job", i), c.Server(0)))
