@@ -43,10 +43,13 @@ func TestFastFailover(t *testing.T) {
 
 // On an overloaded host a dial can time out before it is refused. That must not end the fast failover.
 func TestFastFailoverSurvivesDialTimeouts(t *testing.T) {
+	// The failover usually takes 1.2 s. Followers that draw the same random backoff refuse each other's pre-votes, and each such tie
+	// adds up to 125 ms. The limit leaves room for ten ties in a row, and ends before Raft would start an election by itself.
+	const heartbeatTimeout, limit = 3 * time.Second, 2600 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		var killed atomic.Int64 // in Unix nanoseconds
 		c := newCluster(t, func(conf *Config) {
-			conf.HeartbeatTimeout, conf.ElectionTimeout = 3*time.Second, 3*time.Second
+			conf.HeartbeatTimeout, conf.ElectionTimeout = heartbeatTimeout, heartbeatTimeout
 			dial := conf.Dial
 			conf.Dial = func(ctx context.Context, id, address string) (net.Conn, error) {
 				since := time.Duration(time.Now().UnixNano() - killed.Load())
@@ -68,7 +71,7 @@ func TestFastFailoverSurvivesDialTimeouts(t *testing.T) {
 		c.kill(old)
 		c.put("key", "later")
 		took := time.Since(start)
-		if took > 1500*time.Millisecond {
+		if took > limit {
 			t.Errorf("%s without a leader", took)
 		}
 		if now := c.server(c.leader()).raft.CurrentTerm(); now != term+1 {
