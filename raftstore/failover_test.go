@@ -69,6 +69,13 @@ func TestFastFailoverSurvivesDialTimeouts(t *testing.T) {
 		start := time.Now()
 		killed.Store(start.UnixNano())
 		c.kill(old)
+		// Each closed connection is a hint. One that is still queued would restart a failover that has ended.
+		synctest.Wait()
+		for _, s := range c.all() {
+			if s.Node != nil && len(s.failover.hints) > 0 {
+				<-s.failover.hints
+			}
+		}
 		c.put("key", "later")
 		took := time.Since(start)
 		if took > limit {
