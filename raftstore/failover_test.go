@@ -41,6 +41,25 @@ func TestFastFailover(t *testing.T) {
 	}
 }
 
+// Followers notice the leader's exit although they are writing a response instead of reading from the connection.
+func TestFastFailoverWithRequestsInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, nil, "a", "b", "c")
+		old := c.awaitLeader()
+		old.Reconnect() // an idle connection would report the exit
+		time.Sleep(time.Second)
+		c.put("key", "value")
+		old.raft.Barrier(0)
+		synctest.Wait()
+		start := time.Now()
+		c.kill(old.ID)
+		c.put("key", "later")
+		if took := time.Since(start); took > 300*time.Millisecond {
+			t.Errorf("%s without a leader", took)
+		}
+	})
+}
+
 // On an overloaded host a dial can time out before it is refused. That must not end the fast failover.
 func TestFastFailoverSurvivesDialTimeouts(t *testing.T) {
 	// The failover usually takes 1.2 s. Followers that draw the same random backoff refuse each other's pre-votes, and each such tie

@@ -164,6 +164,7 @@ type pipe struct {
 	chunks       []chunk
 	writerClosed bool
 	readerClosed bool
+	broken       bool // data was written after the reader had closed
 	wake         chan struct{}
 }
 
@@ -259,8 +260,10 @@ func (c *conn) Write(p []byte) (int, error) {
 		case c.out.writerClosed:
 			err = net.ErrClosed
 		case c.out.readerClosed && c.net.resets.Load(): // the next read returns the reset
-		case c.out.readerClosed:
+		case c.out.broken:
 			err = syscall.EPIPE
+		case c.out.readerClosed: // as with TCP, the first write succeeds and is lost
+			c.out.broken = true
 		default:
 			at := time.Now().Add(c.net.latency())
 			if last := len(c.out.chunks) - 1; last >= 0 && c.out.chunks[last].at.After(at) {
@@ -327,6 +330,9 @@ func TestNetwork(t *testing.T) {
 			t.Error(err)
 		}
 		n.kill("a")
+		if _, err := io.WriteString(b, "lost"); err != nil {
+			t.Error(err)
+		}
 		if _, err := b.Read(p); !errors.Is(err, io.EOF) {
 			t.Error(err)
 		}
