@@ -89,6 +89,7 @@ func TestFastFailoverSurvivesDialTimeouts(t *testing.T) {
 		killed.Store(start.UnixNano())
 		c.kill(old)
 		// Each closed connection is a hint. One that is still queued would restart a failover that has ended.
+		time.Sleep(10 * time.Millisecond) // a request in flight delays its connection's hint
 		synctest.Wait()
 		for _, s := range c.all() {
 			if s.Node != nil && len(s.failover.hints) > 0 {
