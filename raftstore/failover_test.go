@@ -41,23 +41,25 @@ func TestFastFailover(t *testing.T) {
 	}
 }
 
-// Followers notice the leader's exit although they are writing a response instead of reading from the connection.
+// Followers notice the leader's exit even if each of its connections has a request in flight.
 func TestFastFailoverWithRequestsInFlight(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, nil, "a", "b", "c")
-		old := c.awaitLeader()
-		old.Reconnect() // an idle connection would report the exit
-		time.Sleep(time.Second)
-		c.put("key", "value")
-		old.raft.Barrier(0)
-		synctest.Wait()
-		start := time.Now()
-		c.kill(old.ID)
-		c.put("key", "later")
-		if took := time.Since(start); took > 300*time.Millisecond {
-			t.Errorf("%s without a leader", took)
-		}
-	})
+	for range 10 { // in some runs, Raft has opened a second connection that is idle
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, nil, "a", "b", "c")
+			old := c.awaitLeader()
+			old.Reconnect() // an idle connection would report the exit
+			time.Sleep(time.Second)
+			c.put("key", "value")
+			old.raft.Barrier(0) // sends a request to each follower
+			synctest.Wait()
+			start := time.Now()
+			c.kill(old.ID)
+			c.put("key", "later")
+			if took := time.Since(start); took > old.HeartbeatTimeout*3/4 {
+				t.Errorf("%s without a leader", took)
+			}
+		})
+	}
 }
 
 // On an overloaded host a dial can time out before it is refused. That must not end the fast failover.
