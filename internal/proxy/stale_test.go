@@ -17,16 +17,19 @@ import (
 )
 
 // A laggingCluster responds with an index: the leader's, or the follower's to a stale read. Leader index 0 means no leader.
-type laggingCluster struct{ leader, follower atomic.Int64 }
+type laggingCluster struct{ indexes atomic.Pointer[serverIndexes] }
+
+type serverIndexes struct{ leader, follower int64 }
 
 func (c *laggingCluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Query().Has("index") {
 		time.Sleep(time.Second)
 	}
-	status, index := http.StatusOK, c.leader.Load()
+	indexes := c.indexes.Load()
+	status, index := http.StatusOK, indexes.leader
 	header := http.Header{"X-Consul-Knownleader": {fmt.Sprint(index != 0)}}
 	if r.URL.Query().Has("stale") {
-		index = c.follower.Load()
+		index = indexes.follower
 	} else if index == 0 {
 		time.Sleep(7 * time.Second)
 		status = http.StatusInternalServerError
@@ -49,8 +52,7 @@ func TestStaleReadsNeverGoBack(t *testing.T) {
 			defer cancel()
 			expect := func(step, path string, within time.Duration, leader, follower, want int64) {
 				t.Helper()
-				c.leader.Store(leader)
-				c.follower.Store(follower)
+				c.indexes.Store(&serverIndexes{leader, follower})
 				q := query[int64]{path: path}
 				q.latest(s)
 				time.Sleep(within)
