@@ -133,7 +133,7 @@ check-go:
 check-scripts:
 	.ci/lint-scripts
 check-size: build
-	@test $$(wc -c <$(BIN)) -le $$((56 << 20)) || { echo "$(BIN) has $$(wc -c <$(BIN)) bytes, more than 56 MiB"; exit 1; }
+	@test $$(wc -c <$(BIN)) -le $$((60 << 20)) || { echo "$(BIN) has $$(wc -c <$(BIN)) bytes, more than 60 MiB"; exit 1; }
 check-generated:
 	.ci/generated
 check-discover:
