@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -21,7 +22,7 @@ func TestRunsThatCannotBeEnded(t *testing.T) {
 	const second, never = time.Second, 24 * time.Hour
 	for _, tt := range []struct {
 		name            string
-		results         string        // h hangs, p passes, f fails; the last one repeats
+		results         string        // h hangs, s cannot start, p passes, f fails; the last one repeats
 		lifetime        time.Duration // of a hung run
 		after, duration time.Duration // deregister_critical_service_after, and the length of the test
 		want            string        // the seconds at which runs start
@@ -35,6 +36,10 @@ func TestRunsThatCannotBeEnded(t *testing.T) {
 		{"a hung run ends during the pause", "hhhhp", 65 * second, 0, 95 * second, "0 10 20 50 80 90"},
 		{"recovery before the deadline", "hhhhp", never, 85 * second, 105 * second, "0 10 20 50 84 94 104"},
 		{"hung at the deadline", "h", never, 85 * second, 105 * second, "0 10 20 50 84 reap"},
+		{"one start at a time", "psp", 95 * second, 30 * second, 125 * second, "0 10 110 120"},
+		{"hung starts cause no pause", "s", 15 * second, 30 * second, 105 * second, "0 20 40 60 80 100"},
+		{"recovery during a hung start", "fsp", 95 * second, 30 * second, 125 * second, "0 10 110 120"},
+		{"the deadline waits for a result", "fsf", 95 * second, 30 * second, 125 * second, "0 10 110 reap"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -47,10 +52,14 @@ func TestRunsThatCannotBeEnded(t *testing.T) {
 				run(t, s, Check{ID: "c", ServiceID: "web", Definition: d}, func(ctx context.Context) result {
 					events.report(fmt.Sprint(time.Since(start).Seconds()), "")
 					n++
-					if kind := tt.results[min(n, len(tt.results))-1]; kind != 'h' {
+					switch kind := tt.results[min(n, len(tt.results))-1]; kind {
+					case 'h':
+						return hungResult(tt.lifetime)
+					case 's':
+						return hungStartResult(tt.lifetime)
+					default:
 						return scriptedResult(ctx, kind)
 					}
-					return hungResult(tt.lifetime)
 				})
 				time.Sleep(tt.duration)
 				if got := strings.ReplaceAll(strings.Join(events.take(), " "), ": ", ""); got != tt.want {
@@ -65,6 +74,42 @@ func hungResult(lifetime time.Duration) result {
 	end := time.Now().Add(lifetime)
 	return timedOut(time.Second, subprocess.NewTail(1),
 		&subprocess.AbandonedError{Reason: "stuck", Running: func(context.Context) bool { return time.Now().Before(end) }})
+}
+
+func hungStartResult(lifetime time.Duration) result {
+	r := hungResult(lifetime)
+	run, _ := errors.AsType[*subprocess.AbandonedError](r.abandoned)
+	run.Starting = true
+	return r
+}
+
+// The only worker slot stays free, and the failure after the hang is only the second in a row.
+func TestHungStartChangesOnlyTheOutput(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		s := New(Config{MaxFirstDelay: 1, MaxConcurrent: 1, Log: slog.New(slog.NewTextHandler(&log, nil))})
+		var j, other recorder
+		d := &catalog.CheckDefinition{Interval: catalog.Duration(time.Second), FailuresBeforeCritical: 3}
+		c := Check{ID: "c", Status: catalog.Passing, Output: "fine", Definition: d, Report: j.report, ReportOutput: func(o string) { j.report("output", o) }}
+		since, n := time.Now().Add(time.Second).Format(time.RFC3339), 0
+		run(t, s, c, func(context.Context) result {
+			if n++; n == 1 || n > 3 {
+				return critical("down")
+			}
+			return hungStartResult(1500 * time.Millisecond)
+		})
+		run(t, s, Check{ID: "other", Report: other.report}, func(context.Context) result { return passing("") })
+		time.Sleep(6 * time.Second)
+		waiting := "output: The check has not run since " + since + ", and keeps its status: stuck"
+		j.expect(t, waiting, waiting, waiting, waiting, "output: fine", "critical: down")
+		if runs := len(other.take()); runs != 7 {
+			t.Errorf("another check ran %d times, want 7", runs)
+		}
+		s.Stop()
+		if strings.Count(log.String(), "check cannot start") != 1 || !strings.Contains(log.String(), "since="+since[:19]) {
+			t.Errorf("log: %s", &log)
+		}
+	})
 }
 
 func TestPauseCountsTowardsThresholds(t *testing.T) {

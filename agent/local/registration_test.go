@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"lictor/catalog"
+	"lictor/health"
 	"lictor/internal/rpc"
 )
 
@@ -189,6 +190,23 @@ func TestCountdownSurvivesReloadAndLateReap(t *testing.T) {
 		}
 		if row, _ := b.Service("web"); row != nil {
 			t.Error("a reload without changes restarted the countdown")
+		}
+	})
+}
+
+func TestOutputWithoutResult(t *testing.T) {
+	running(t, nil, func(b *fixture) {
+		register := func(address string) health.Check {
+			b.must(b.RegisterCheck(t.Context(), &catalog.CheckDefinition{ID: "c", Name: "c", TCP: address, Interval: catalog.Duration(time.Second)}, ""))
+			c, _ := b.runner.find("c")
+			return c
+		}
+		replaced, current := register("127.0.0.1:1"), register("127.0.0.1:2")
+		current.Report(catalog.Warning, "slow")
+		current.ReportOutput("cannot start")
+		replaced.ReportOutput("late")
+		if got := b.CheckRow("c"); got.Status != catalog.Warning || got.Output != "cannot start" {
+			t.Errorf("the check is %s: %s", got.Status, got.Output)
 		}
 	})
 }

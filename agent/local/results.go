@@ -26,6 +26,15 @@ func (s *inventory) handleResult(c *check, generation uint64, status, output str
 	}
 }
 
+// handleOutput records the output of a check that cannot run. It is no result, so it confirms neither an initial nor a retained status.
+func (s *inventory) handleOutput(c *check, generation uint64, output string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.table.check(c.row.CheckID) == c && c.generation == generation {
+		s.setCheckState(c, c.row.Status, output)
+	}
+}
+
 // setCheckState updates a check and schedules its sync: immediately if the status changed, deferred if only the output did. The
 // first output is not deferred. The caller holds mu.
 func (s *inventory) setCheckState(c *check, status, output string) {
