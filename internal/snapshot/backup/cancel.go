@@ -10,14 +10,15 @@ import (
 // gracePeriod is how long a canceled backup may take to remove its own incomplete snapshot.
 const gracePeriod = time.Second
 
-// cleanupTimeout limits the removal of an incomplete snapshot after any other failure.
+// cleanupTimeout limits the removal of a snapshot that failed verification.
 const cleanupTimeout = 10 * time.Second
 
 // ErrAbandoned is the cause with which the context of WithGracePeriod ends.
 var ErrAbandoned = errors.New("abandoned a backup that did not end after it was canceled or timed out")
 
 // WithGracePeriod returns a context that ends a second after ctx. A backup is abandoned from then on: nobody waits for it, and it
-// renames and deletes nothing, because another leader may be using the destination. Call it before anything that can hang.
+// renames and deletes nothing, because another leader may be using the destination. Only the abort of its own multipart upload
+// continues. Call it before anything that can hang.
 func WithGracePeriod(ctx context.Context) (context.Context, context.CancelFunc) {
 	grace, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {

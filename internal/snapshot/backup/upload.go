@@ -22,6 +22,9 @@ const partSize = 16 << 20
 // maxParts is the S3 limit for a multipart upload.
 const maxParts = 10_000
 
+// abortTimeout limits the abort of a multipart upload that failed or was canceled.
+const abortTimeout = time.Minute
+
 // An upload sends one object, in one request if it is smaller than a part and as a multipart upload otherwise.
 //
 // Each request has a plain body with MD5 and SHA-256 digests. By default minio-go uses chunked signatures over HTTP and AWS
@@ -53,11 +56,23 @@ func (u upload) send(ctx context.Context, r io.Reader) (int64, error) {
 	}
 	size, err := u.sendParts(ctx, id, buf, r)
 	if err != nil {
-		ctx, cancel := context.WithTimeout(cleanup, cleanupTimeout)
-		defer cancel()
-		_ = u.core.AbortMultipartUpload(ctx, u.bucket, u.key, id) // the original error is returned
+		u.abort(cleanup, id)
 	}
 	return size, err
+}
+
+// abort deletes the parts of the multipart upload. If wait ends first, the request continues in the background. That is safe under
+// another leader, because no other backup has this upload's ID.
+func (u upload) abort(wait context.Context, id string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(wait), abortTimeout)
+	go func() { // ends with ctx
+		defer cancel()
+		_ = u.core.AbortMultipartUpload(ctx, u.bucket, u.key, id) // AbortStaleUploads makes up for a failure
+	}()
+	select {
+	case <-ctx.Done():
+	case <-wait.Done():
+	}
 }
 
 // sendParts uploads buf, which holds a full first part, and then the rest of r.
@@ -65,6 +80,9 @@ func (u upload) sendParts(ctx context.Context, id string, buf []byte, r io.Reade
 	var parts []minio.CompletePart
 	n, last := len(buf), false
 	for {
+		if err := ctx.Err(); err != nil { // on a busy host, the digests of a part can take the whole grace period
+			return 0, err
+		}
 		if len(parts) == maxParts {
 			return 0, fmt.Errorf("snapshot is larger than %d parts of %d MiB", maxParts, partSize>>20)
 		}
