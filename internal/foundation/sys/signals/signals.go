@@ -8,8 +8,13 @@ package signals
 import (
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 )
+
+// init reserves the main thread for the main goroutine, which must not access files. Linux prefers that thread for a signal even
+// while it waits for a hung mount, and the signal then stays pending.
+func init() { runtime.LockOSThread() }
 
 var received = func() chan os.Signal {
 	c := make(chan os.Signal, 8)
