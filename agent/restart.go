@@ -65,6 +65,9 @@ func (p process) acceptRestart(ctx context.Context) error {
 		return errors.New("another restart is in progress")
 	}
 	defer p.restart.checking.Unlock()
+	if err := p.tryOpenFiles(); err != nil { // first, because starting the installed binary would hang too
+		return err
+	}
 	handoff := p.handoff()
 	if err := p.restart.validator.Run(p.ctx, p.sourcesStep("validate"), func() error { return p.CheckRestart(ctx, p.restart.loaded, handoff) }); err != nil {
 		return err
