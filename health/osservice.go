@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/sys/subprocess"
 	"lictor/internal/foundation/sys/winservice"
 )
@@ -31,8 +32,8 @@ func (p *osServiceProber) probe(ctx context.Context) result {
 	out := subprocess.NewTail(DefaultOutputMaxSize)
 	if runtime.GOOS == "windows" {
 		var r result
-		if err := subprocess.Await(ctx, "the service control manager did not respond", func() { r = p.probeWindows() }); err != nil {
-			return timedOut(p.timeout, out, err)
+		if call := abandon.Start(func() { r = p.probeWindows() }); !call.WaitWithGrace(ctx) {
+			return timedOut(p.timeout, out, &subprocess.AbandonedError{Reason: "the service control manager did not respond", Running: call.Running})
 		}
 		return r
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/abandon"
 )
 
 const (
@@ -127,7 +128,7 @@ func (p *checkpointer) discardHealthy() {
 	p.left.Store(true)
 	ctx, cancel := context.WithTimeout(context.Background(), checkpointStopWait)
 	defer cancel()
-	runUntil(ctx, func() { _ = p.save() }) // run retries, and logs a failure
+	abandon.Start(func() { _ = p.save() }).Wait(ctx) // run retries, and logs a failure
 }
 
 // save writes a checkpoint, or removes the file if there is nothing to save. It needs no fsync, because a reboot retains no

@@ -7,6 +7,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/checkrule"
+	"lictor/internal/foundation/abandon"
 )
 
 // A reaper implements deregister_critical_service_after.
@@ -37,12 +38,12 @@ func (s *reaper) Reap(serviceID, checkID string) {
 		return s.dropService(serviceID, fx)
 	}
 	affected := func() []key { return s.persister.serviceKeys(serviceID) }
-	runUntil(s.lifetime, func() { // Stop waits for Reap
+	abandon.Start(func() {
 		_, err := s.persister.change(s.lifetime, affected, func() error { return s.registrar.updateTable(dropIfDue) })
 		if err != nil && !errors.Is(err, context.Canceled) {
 			s.Log.Error("failed to deregister a critical service", "service", serviceID, "error", err)
 		}
-	})
+	}).Wait(s.lifetime) // Stop waits for Reap
 }
 
 // mayHaveMissedHeartbeats reports whether the agent may have refused a heartbeat that would have kept a TTL check's service

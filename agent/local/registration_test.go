@@ -211,6 +211,26 @@ func TestOutputWithoutResult(t *testing.T) {
 	})
 }
 
+func TestHungDeregistrationHoldsUpNoOther(t *testing.T) {
+	running(t, scheduled, func(b *fixture) {
+		add := func(name string) {
+			check := ttl(time.Second)
+			check.DeregisterCriticalServiceAfter = catalog.Duration(time.Minute)
+			b.register(&catalog.ServiceDefinition{Name: name, Check: check})
+		}
+		add("hung")
+		unlock := b.persister.locks.ids.lock(key{serviceKind, "hung"})
+		defer unlock()
+		time.Sleep(2 * time.Minute)
+		add("web")
+		time.Sleep(2 * time.Minute)
+		hung, _ := b.Service("hung")
+		if web, _ := b.Service("web"); hung == nil || web != nil {
+			t.Errorf("registered: %v and %v; want only the first", hung, web)
+		}
+	})
+}
+
 func TestCriticalServiceIsDeregistered(t *testing.T) {
 	running(t, scheduled, func(b *fixture) {
 		check := ttl(time.Minute)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime/debug"
 	"sync"
 	"time"
 )
@@ -52,47 +51,22 @@ func Do[T any](ctx context.Context, r *Runner, name string, op func() (T, error)
 	if err := r.acquire(ctx, name); err != nil {
 		return zero, fmt.Errorf("%s: %w", name, err)
 	}
-	var (
-		value     T
-		err       error
-		panicked  any
-		returned  = make(chan struct{})
-		abandoned = make(chan struct{})
-	)
-	go func() {
-		value, panicked, err = call(op)
-		select {
-		case returned <- struct{}{}:
-		case <-abandoned:
-			if c, ok := any(value).(io.Closer); ok && err == nil && panicked == nil {
-				_ = c.Close() // it was never used
-			}
-			r.add(name, -1, -1)
-		}
-	}()
-	select {
-	case <-returned:
+	var value T
+	var err error
+	call := Start(func() { value, err = op() })
+	if call.returns(ctx) {
 		r.add(name, -1, 0)
-		if panicked != nil {
-			panic(panicked)
-		}
+		call.Wait(ctx) // repeats a panic
 		return value, err
-	case <-ctx.Done():
-		r.add(name, 0, 1)
-		close(abandoned)
-		return zero, fmt.Errorf("%s: %w", name, context.Cause(ctx))
 	}
-}
-
-// call returns a panic of op with its stack, so that it reaches a caller that recovers, such as an HTTP server.
-func call[T any](op func() (T, error)) (value T, panicked any, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			panicked = fmt.Sprintf("%v\n\n%s", p, debug.Stack())
+	r.add(name, 0, 1)
+	context.AfterFunc(call.ended, func() {
+		if c, ok := any(value).(io.Closer); ok && err == nil && call.panicked == nil {
+			_ = c.Close() // it was never used
 		}
-	}()
-	value, err = op()
-	return value, nil, err
+		r.add(name, -1, -1)
+	})
+	return zero, fmt.Errorf("%s: %w", name, context.Cause(ctx))
 }
 
 // Run is Do for an operation without a result.

@@ -66,6 +66,34 @@ func TestProgramThatCannotBeOpened(t *testing.T) {
 	}
 }
 
+// Checks and handlers may run the same program, so its hung runs must not hold back another caller's.
+func TestRunsOfOneProgramShareNoBound(t *testing.T) {
+	tier.Slow(t)
+	program := filepath.Join(t.TempDir(), "program")
+	if err := os.WriteFile(program, nil, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	hangOpen(t, program)
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	var callers sync.WaitGroup
+	for range 2 * maxAbandoned {
+		callers.Go(func() {
+			_, err := Run(ctx, Command{Args: []string{program}})
+			if run, ok := errors.AsType[*AbandonedError](err); !ok || run.Starting {
+				t.Errorf("got %v, want a program that cannot be read", err)
+			}
+		})
+	}
+	callers.Wait()
+	if err := errors.Join(os.Remove(program), os.WriteFile(program, []byte("#!/bin/sh\n"), 0o700)); err != nil { // the hung opens stay
+		t.Fatal(err)
+	}
+	if code, err := Run(t.Context(), Command{Args: []string{program}}); code != 0 || err != nil {
+		t.Errorf("beside hung runs: code %d, error %v", code, err)
+	}
+}
+
 type writerFunc func([]byte)
 
 func (f writerFunc) Write(b []byte) (int, error) { f(b); return len(b), nil }
