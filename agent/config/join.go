@@ -38,6 +38,12 @@ func (j *Join) complete(r *report, server bool) {
 	j.RetryJoin = joinAddresses(r, "retry_join", j.RetryJoin)
 }
 
+// pathSearchStep begins the error of a search that hangs.
+const pathSearchStep = "its program was not found in PATH"
+
+// NewPathSearch returns a value for Options.PathSearch. Its timeout is short, because a warning must not hold up a start or a reload.
+func NewPathSearch() *abandon.Runner { return &abandon.Runner{Timeout: 2 * time.Second} }
+
 // joinAddresses expands templates and drops empty entries. An unusable entry is only a warning, because another entry may work.
 func joinAddresses(r *report, key string, texts []string) []string {
 	var all []string
@@ -45,8 +51,7 @@ func joinAddresses(r *report, key string, texts []string) []string {
 		found, err := []string{text}, error(nil)
 		switch {
 		case IsCloudAutoJoin(text):
-			lookup := &abandon.Runner{Timeout: 2 * time.Second} // a warning must not hold up a start or a reload
-			if _, err := abandon.Do(context.Background(), lookup, "its program was not found in PATH", DiscoverPrograms); err != nil {
+			if _, err := abandon.Do(context.Background(), r.pathSearch, pathSearchStep, DiscoverPrograms); err != nil {
 				r.warn("%s uses cloud auto-join, but %s", key, err) // omit the query, which may contain secrets
 			}
 		case strings.Contains(text, "{{"):

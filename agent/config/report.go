@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"lictor/internal/foundation/abandon"
 )
 
 const (
@@ -20,6 +22,8 @@ type report struct {
 	origins  map[string]Origin
 	problems Problems
 	warnings []string
+
+	pathSearch *abandon.Runner // see Options.PathSearch
 }
 
 // isSet reports whether a source set the key.

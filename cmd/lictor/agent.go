@@ -21,11 +21,13 @@ import (
 
 // newAgentCommand implements "lictor agent".
 func newAgentCommand(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	pathSearch := config.NewPathSearch()
 	run := agentCommand(fs, c, func(flags []config.FlagValue) (*config.Loaded, error) {
 		options, err := config.FromFlags(flags)
 		if err != nil {
 			return nil, err
 		}
+		options.PathSearch = pathSearch
 		return config.Load(options)
 	})
 	return func(ctx context.Context, args []string) error {

@@ -52,7 +52,7 @@ func isThisBinary(path string) bool {
 
 // newContainerAgentCommand implements "agent" with the image's variables and paths.
 func newContainerAgentCommand(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	image := container.Image{Root: imageRoot, Getenv: c.Getenv}
+	image := container.Image{Root: imageRoot, Getenv: c.Getenv, PathSearch: config.NewPathSearch()}
 	var once sync.Once // A reload does not move the listeners.
 	var dataDir string
 	run := agentCommand(fs, c, func(flags []config.FlagValue) (*config.Loaded, error) {
