@@ -197,7 +197,7 @@ func TestCountdownSurvivesReloadAndLateReap(t *testing.T) {
 func TestOutputWithoutResult(t *testing.T) {
 	running(t, nil, func(b *fixture) {
 		register := func(address string) health.Check {
-			b.must(b.RegisterCheck(t.Context(), &catalog.CheckDefinition{ID: "c", Name: "c", TCP: address, Interval: catalog.Duration(time.Second)}, ""))
+			b.must(b.RegisterCheck(b.t.Context(), &catalog.CheckDefinition{ID: "c", Name: "c", TCP: address, Interval: catalog.Duration(time.Second)}, ""))
 			c, _ := b.runner.find("c")
 			return c
 		}
