@@ -64,7 +64,7 @@ func (k *backupScheduler) begin(ctx context.Context, now time.Time) {
 	k.running, k.cancel, k.job = done, cancel, nil
 	go func() { // runBackups waits for the result
 		defer cancel()
-		wait, stop := backup.WithGracePeriod(ctx)
+		wait, stop := abandon.WithGracePeriod(ctx, backup.ErrAbandoned)
 		defer stop()
 		slow := time.AfterFunc(slowBackup, func() {
 			k.log.Warn("backup is still running", "destination", conf.Destination(), "duration", slowBackup)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/state"
 	"lictor/raftstore"
 )
@@ -87,7 +88,7 @@ func Due(last *Last, interval time.Duration, now time.Time) time.Time {
 }
 
 // A Store is a backup destination. Snapshot names contain no slash. Once its context has ended, a method starts no rename and no
-// deletion, except that Put removes its own incomplete data: see WithGracePeriod. A call on a hung mount does not return.
+// deletion, except that Put removes its own incomplete data: see ErrAbandoned. A call on a hung mount does not return.
 type Store interface {
 	// Put atomically stores the data that write produces and returns its size.
 	Put(ctx context.Context, name string, write func(io.Writer) error) (int64, error)
@@ -150,7 +151,7 @@ func isSnapshotName(prefix, name string) bool {
 // With a static name, the snapshot is renamed only after verification, so a bad one never replaces a good one. If the rename fails,
 // it stays under its temporary name.
 func (j *Job) Run(ctx context.Context) (*Last, error) {
-	cleanup, stop := WithGracePeriod(ctx)
+	cleanup, stop := abandon.WithGracePeriod(ctx, ErrAbandoned)
 	defer stop()
 	start := time.Now()
 	prefix, retain := clusterPrefix(j.Cluster), max(j.Retain, 1)

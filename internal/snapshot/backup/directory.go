@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/sys/atomicfile"
 )
 
@@ -17,7 +18,7 @@ type Directory string
 
 // Put implements Store. It writes a temporary file, syncs it and renames it.
 func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) error) (size int64, err error) {
-	cleanup, stop := WithGracePeriod(ctx)
+	cleanup, stop := abandon.WithGracePeriod(ctx, ErrAbandoned)
 	defer stop()
 	d.removeTempFiles(ctx, name)
 	if err := ctx.Err(); err != nil {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"lictor/internal/foundation/abandon"
 )
 
 // partSize is the amount of a snapshot that is buffered in memory. With maxParts, it limits a snapshot to about 160 GB.
@@ -37,7 +39,7 @@ type upload struct {
 
 // send uploads all of r and returns its size. On failure it aborts the multipart upload, so that no parts remain.
 func (u upload) send(ctx context.Context, r io.Reader) (int64, error) {
-	cleanup, stop := WithGracePeriod(ctx)
+	cleanup, stop := abandon.WithGracePeriod(ctx, ErrAbandoned)
 	defer stop()
 	buf := make([]byte, partSize)
 	n, last, err := fill(r, buf)
