@@ -18,20 +18,21 @@ import (
 
 func TestSilentRecursorsMoveLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const timeout = 250 * time.Millisecond
 		var s silentRecursors
 		expect := func(when, want string) {
 			t.Helper()
-			if got := strings.Join(s.moveLast([]string{"a", "b", "c"}), ""); got != want {
+			if got := strings.Join(s.moveLast([]string{"a", "b", "c"}, timeout), ""); got != want {
 				t.Errorf("%s: the order is %s, want %s", when, got, want)
 			}
 		}
 		s.queried("a")
 		expect("in a burst", "abc")
-		time.Sleep(silentAfter)
+		time.Sleep(timeout)
 		s.queried("a")
 		s.queried("b")
 		expect("one is silent", "bca")
-		time.Sleep(silentAfter)
+		time.Sleep(timeout)
 		expect("two are silent", "cab")
 		s.responded("b")
 		expect("one has recovered", "bca")
@@ -43,6 +44,25 @@ func TestSilentRecursorsMoveLast(t *testing.T) {
 		s.retain(nil)
 		expect("after its removal", "abc")
 	})
+}
+
+// The second recursor does not know the names of the first.
+func TestPausedRecursorKeepsItsPlaceUnderLoad(t *testing.T) {
+	first, _ := upstream(t, dns.RcodeSuccess)
+	second, _ := upstream(t, dns.RcodeNameError)
+	settings := Defaults()
+	settings.Recursors, settings.RecursorTimeout = []string{first, second}, time.Hour
+	s := New(Config{Settings: settings})
+	defer s.Stop()
+	for range maxRecursing - 1 {
+		s.recursing <- struct{}{}
+	}
+	for pause, want := range map[time.Duration]int{59 * time.Minute: dns.RcodeSuccess, time.Hour: dns.RcodeNameError} {
+		s.silent.byAddress = map[string]silence{first: {since: time.Now().Add(-pause), probed: time.Now().Add(time.Hour)}} // no probe is due
+		if r := s.recurse(t.Context(), &settings, question("example.com", "A"), false); r == nil || r.Rcode != want {
+			t.Errorf("after a pause of %s, got %v, want %s", pause, r, dns.RcodeToString[want])
+		}
+	}
 }
 
 func TestDeadFirstRecursor(t *testing.T) {
@@ -91,7 +111,7 @@ func TestDeadFirstRecursor(t *testing.T) {
 
 	dead.Store(true)
 	ask()
-	s.silent.moveLast([]string{first}) // uses up the probe
+	s.silent.moveLast([]string{first}, settings.RecursorTimeout) // uses up the probe
 	before = firstQueries.Load()
 	if ask(); firstQueries.Load() != before {
 		t.Error("above half of the slots, a query waited for the dead recursor")

@@ -21,7 +21,7 @@ const (
 	// maxPacket is the maximum query size in bytes.
 	maxPacket = 4096
 	// maxConns limits concurrent TCP connections.
-	maxConns = 4096
+	maxConns = maxTCPLookups + maxRecursing + reservedForCached
 	// tcpTimeout limits the wait for a connection's next query, and the write of a response.
 	tcpTimeout = 8 * time.Second
 	// socketBuffer is the kernel send and receive buffer size of each UDP socket.
