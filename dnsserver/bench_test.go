@@ -2,6 +2,7 @@ package dnsserver
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"testing"
 )
@@ -28,6 +29,25 @@ func BenchmarkCached(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// BenchmarkBurst measures a cache miss and the 99 hits that follow it.
+func BenchmarkBurst(b *testing.B) {
+	for _, instances := range []int{5, 30} {
+		for _, qtype := range []string{"A", "SRV"} {
+			b.Run(fmt.Sprint(qtype, "/", instances), func(b *testing.B) {
+				s := New(Config{Lookup: largeService(instances, 0, false), Datacenter: "dc1", Settings: Defaults()})
+				packet, _ := question("big.service.consul", qtype).Pack()
+				out := make([]byte, 0, 4096)
+				for b.Loop() {
+					s.respond(context.Background(), packet, false)
+					for range 99 {
+						s.respondCached(packet, false, out[:0])
+					}
+				}
+			})
+		}
 	}
 }
 

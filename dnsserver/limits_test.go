@@ -214,7 +214,7 @@ func TestLoadIsSpreadOverInstances(t *testing.T) {
 			t.Errorf("%s was returned %.2f times its share", target, share)
 		}
 	}
-	if len(counts) != 40 || len(orders) < rounds/variantUses/2 {
+	if len(counts) != 40 || len(orders) < 40 {
 		t.Errorf("%d instances in %d orders", len(counts), len(orders))
 	}
 }

@@ -1,7 +1,6 @@
 package dnsserver
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math/rand/v2"
 	"sort"
@@ -34,38 +33,7 @@ func (l lottery) draw() int {
 // for each query. With the first record drawn by weight and the others uniformly, a client that chooses among them by weight
 // (RFC 2782) reaches each instance with exactly its share of the total weight.
 func (p *cacheEntry) omitsWeightedTargets() bool {
-	return p.reply.first != nil && p.query.qtype == dns.TypeSRV && answerCount(*p.orders[0].Load()) < len(p.reply.groups)
+	return p.reply.first != nil && p.query.qtype == dns.TypeSRV && answerCount(p.response) < len(p.reply.groups)
 }
 
 func answerCount(response []byte) int { return int(binary.BigEndian.Uint16(response[6:])) }
-
-// drawFirst gives a cached response its own draw for the first address. The few cached orderings cannot represent the weights:
-// a hundred of them in a row would still be several percent off.
-//
-// The response has only A or only AAAA answers, which start at the end of the question and have equal sizes:
-//
-//	0             2      4       6     10       12
-//	+-------------+------+-------+-----+--------+--- 4 or 16 ---+
-//	| name offset | type | class | TTL | length | address       |
-//	+-------------+------+-------+-----+--------+---------------+
-func (r *reply) drawFirst(response []byte, questionEnd int) {
-	const addressOffset = 12
-	var winner []byte
-	switch rr := r.groups[r.first.draw()].answer[0].(type) {
-	case *dns.A:
-		winner = rr.A
-	case *dns.AAAA:
-		winner = rr.AAAA
-	}
-	address := func(i int) []byte {
-		return response[questionEnd+i*(addressOffset+len(winner))+addressOffset:][:len(winner)]
-	}
-	// Backwards, so that the first address moves to the winner's position before it is overwritten.
-	for i := answerCount(response) - 1; i >= 0; i-- {
-		if i == 0 {
-			copy(address(0), winner)
-		} else if bytes.Equal(address(i), winner) {
-			copy(address(i), address(0))
-		}
-	}
-}
