@@ -1,6 +1,7 @@
 package resources
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -44,6 +45,36 @@ func TestPeerRouterIsCalledWithoutItsDefaultRoute(t *testing.T) {
 			snap.Endpoints[c.key] = c.entries
 			requireEndpoints(t, snap, "api", c.want)
 		})
+	}
+}
+
+// A gateway that is ejected for the 503s of a service that is down stays ejected after the service has recovered.
+func TestServiceThatIsDownCannotEjectAllPeerGateways(t *testing.T) {
+	passive := func(fields string) string {
+		return `{"Upstreams":[{"DestinationName":"api","Config":{"passive_health_check":{` + fields + `}}}]}`
+	}
+	all, half := passive(`"max_ejection_percent":100`), passive(`"max_ejection_percent":50`)
+	requireEndpoints(t, withoutDefaultRoute(t, all), "api", bothUnhealthy)
+	requireEndpoints(t, withoutDefaultRoute(t, all, apiIsLocal), "api", "!192.0.2.9")
+	requireEndpoints(t, importingSidecar(t, all), "api", bothHealthy)
+	requireEndpoints(t, withoutDefaultRoute(t, half), "api", bothHealthy)
+	requireEndpoints(t, withoutDefaultRoute(t, passive(`"max_ejection_percent":100,"enforcing_consecutive_5xx":0`)), "api", bothHealthy)
+
+	oneCritical := withoutDefaultRoute(t, half)
+	oneCritical.Endpoints[peerGatewaysKey()] = westGateways(catalog.Passing, catalog.Critical)
+	requireEndpoints(t, oneCritical, "api", bothUnhealthy)
+
+	for detection, want := range map[string]string{
+		`{}`:                             "192.0.2.7",
+		`{"max_ejection_percent":100}`:   "!192.0.2.7",
+		`{"always_eject_one_host":true}`: "!192.0.2.7",
+		`{"max_ejection_percent":100,"enforcing_consecutive_5xx":0,"enforcing_consecutive_gateway_failure":100}`: "!192.0.2.7",
+	} {
+		cluster := `{"@type":"type.googleapis.com/envoy.config.cluster.v3.Cluster","name":"custom","type":"EDS",` +
+			`"eds_cluster_config":{"eds_config":{"ads":{}}},"outlier_detection":` + detection + `}`
+		snap := withoutDefaultRoute(t, fmt.Sprintf(`{"Upstreams":[{"DestinationName":"api","Config":{"envoy_cluster_json":%q}}]}`, cluster))
+		snap.Endpoints[importKey()] = snap.Endpoints[importKey()][:1]
+		requireEndpoints(t, snap, "custom", want)
 	}
 }
 
