@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -24,13 +25,11 @@ func runSingleton(ctx context.Context, c *cli.Console, cl *apiclient.Client, d w
 	d.Handler = &watch.Script{Args: command.Args}
 	s := &watch.Singleton{Source: apiSource{cl}, Locks: apiSource{cl}, Query: d.Query, Key: d.LockKey()}
 	s.Handle = func(held context.Context, change watch.Change) error {
-		run, cancel := context.WithCancel(ctx)
-		defer cancel()
-		defer context.AfterFunc(held, cancel)()
-		if err := runHandler(run, c, command, change); err != nil {
+		command.LockLost = held.Done()
+		if err := runHandler(ctx, c, command, change); err != nil && held.Err() == nil {
 			return err
 		}
-		return run.Err()
+		return cmp.Or(ctx.Err(), held.Err())
 	}
 	s.Failed = func(err error, next time.Duration) {
 		c.Warnf("Error in singleton watch, trying again in %s: %s\n", next, err)

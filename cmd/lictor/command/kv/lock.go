@@ -205,14 +205,14 @@ func (l *lockRunner) timeoutReason(ctx context.Context, err error) string {
 
 // runChild runs the command. Losing the lock is always an error; a failed command is one only with -child-exit-code.
 func (l *lockRunner) runChild(held *lock.Held) error {
-	command := cli.ChildCommand{Args: l.child, Shell: l.options.shell, Env: []string{"CONSUL_LOCK_HELD=true"}}
+	command := cli.ChildCommand{Args: l.child, Shell: l.options.shell, Env: []string{"CONSUL_LOCK_HELD=true"}, LockLost: held.Lost()}
 	if l.options.passStdin {
 		command.Stdin, command.Foreground = l.console.In, true
 	}
 	process, failed := l.console.Start(command)
 	if failed != nil {
 		l.console.Warnf("Error starting handler: %s\n", failed)
-	} else if failed = process.Wait(held.Lost(), l.console.Signals); failed != nil {
+	} else if failed = process.Wait(nil, l.console.Signals); failed != nil {
 		l.console.Warnf("Error running handler: %s\n", failed)
 	}
 	if held.IsLost() {
