@@ -25,6 +25,11 @@ func backupFolder(h *host, f fault) work {
 	return h.backups("local_storage", object{"path": path})
 }
 
+func backupFile(h *host, _ fault) work {
+	dir, _ := h.share()
+	return h.besideScriptCheck(h.backups("local_storage", object{"path": dir}))
+}
+
 // bucket returns a mock of S3 whose listing is always empty.
 func bucket() http.HandlerFunc {
 	var objects sync.Map

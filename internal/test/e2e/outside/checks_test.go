@@ -3,6 +3,7 @@
 package outside
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -98,6 +99,31 @@ func udpCheck(h *host, f fault) work {
 func scriptCheck(h *host, f fault) work {
 	path, _ := h.program(f, "check")
 	return agentCheck(h, object{"Args": []string{path}})
+}
+
+// besideScriptCheck adds a healthy service with a script check to w. No script can start while an open file of the agent hangs, but
+// the service must stay in discovery, and its check must run again after the repair.
+func (h *host) besideScriptCheck(w work) work {
+	path, runs := h.program("", "check")
+	service := object{"Name": "app", "Check": withSchedule(object{"Args": []string{path}, "Timeout": "4s", "DeregisterCriticalServiceAfter": "1m"})}
+	discovered := func() error {
+		var instances []object
+		err := h.agent.Call("GET", "/v1/health/service/app?passing", nil, &instances)
+		if err == nil && len(instances) != 1 {
+			err = errors.New("the healthy service is not in discovery")
+		}
+		return err
+	}
+	return work{
+		start: func() error { return h.agent.Call("PUT", "/v1/agent/service/register", service, nil) },
+		try: func() error {
+			if err := w.try(); err != nil {
+				return err
+			}
+			return errors.Join(advances(runs, deliveryWait, nil).try(), discovered())
+		},
+		bounded: discovered,
+	}
 }
 
 func osServiceCheck(h *host, f fault) work {

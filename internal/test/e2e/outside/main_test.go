@@ -43,7 +43,7 @@ func runRow(t *testing.T, r row) {
 	if slices.Contains(r.faults, unkillable) && os.Geteuid() != 0 {
 		t.Skip("running a program as another user needs root")
 	}
-	if slices.Contains(r.faults, hungMount) {
+	if slices.Contains(r.faults, hungMount) || slices.Contains(r.faults, hungOpenFile) {
 		device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 		if err != nil {
 			t.Skipf("a hung mount needs /dev/fuse: %v", err)

@@ -78,7 +78,7 @@ func (h *host) audit(f fault, sink object, received *counter) work {
 	sink["format"], sink["delivery_guarantee"] = "json", "best-effort"
 	h.agent.Set(object{"audit": object{"enabled": true, "sink": object{"sink": sink}}})
 	var blocked atomic.Bool
-	h.onFault(func() { blocked.Store(f == neverReads) }, func() { blocked.Store(false) })
+	h.onFault(func() { blocked.Store(f != gone) }, func() { blocked.Store(false) })
 	return advances(received.Load, deliveryWait, func() error {
 		for i := 0; i < 70 && blocked.Load(); i++ {
 			if err := h.noise(); err != nil {
@@ -96,6 +96,11 @@ func auditSyslog(h *host, f fault) work {
 func auditPipe(h *host, f fault) work {
 	received := new(counter)
 	return h.audit(f, object{"type": "file", "path": h.pipe(f, received)}, received)
+}
+
+func auditFile(h *host, f fault) work {
+	dir, written := h.share()
+	return h.besideScriptCheck(h.audit(f, object{"type": "file", "path": dir + "/audit.json", "rotate_duration": "24h"}, written))
 }
 
 // outputReader reads the agent's standard output and error from a pipe, and appends them to the agent's usual log.
@@ -119,4 +124,10 @@ func logFolder(h *host, f fault) work {
 		}
 		return latest
 	}, deliveryWait, h.noise)
+}
+
+func logFile(h *host, _ fault) work {
+	dir, written := h.share()
+	h.agent.Set(object{"log_file": dir + "/agent.log", "log_level": "debug"})
+	return h.besideScriptCheck(advances(written.Load, deliveryWait, h.noise))
 }

@@ -5,6 +5,7 @@
 //
 //  1. breaks the party, and waits until the work that needs it fails, or for some faults still succeeds, and the log names the party;
 //  2. requires all that time that unrelated requests are prompt and that processes do not pile up, and then that a reload is prompt;
+//     for some rows, it also requires that a restart is refused;
 //  3. repairs the party, and waits until its work succeeds and descriptors, goroutines and processes are back at their baseline;
 //  4. breaks it again, and requires a prompt stop.
 //

@@ -23,9 +23,10 @@ const (
 	lateHandshake fault = "finishes the handshake late"
 )
 
-// Faults of a folder or a program. See folder and program.
+// Faults of a folder or a program. See folder, share and program.
 const (
 	hungMount      fault = "is on a hung mount"
+	hungOpenFile   fault = "hangs while it is open"
 	removed        fault = "is removed"
 	hangs          fault = "hangs"  // until it is killed
 	stalls         fault = "stalls" // until it is repaired
@@ -65,6 +66,8 @@ type row struct {
 	limit time.Duration
 	// reloadNeeds says that a reload needs the party. It may then fail, but must still return.
 	reloadNeeds bool
+	// restartRefusal is a text that "lictor restart" must fail with while the party is broken. After the repair, it must succeed.
+	restartRefusal string
 	// cluster adds two servers, and moves the leadership away and back while the party is broken.
 	cluster bool
 	// quick puts the row into the gate. Such a row takes about 20 s and uses little CPU.
@@ -77,6 +80,7 @@ var parties = []row{
 	{party: "instance metadata", stage: instanceMetadata, faults: brokenPlain, log: "backup", limit: 2 * time.Minute},
 	{party: "backup folder", stage: backupFolder, faults: faults{hungMount, removed}, log: "backup"},
 	{party: "backup folder of a cluster", stage: backupFolder, faults: faults{hungMount}, cluster: true},
+	{party: "backup file", stage: backupFile, faults: faults{hungOpenFile}, log: "backup", restartRefusal: ".snap.tmp-"},
 
 	{party: "watch script", stage: watchScript, faults: faults{stalls, unkillable, hungMount, removed}, log: "handler"},
 	{party: "HTTP watch handler", stage: watchHandler("http"), faults: brokenTargets, together: true, log: "handler"},
@@ -129,6 +133,10 @@ var parties = []row{
 	{party: "systemd notify socket", stage: notifySocket, faults: faults{gone, neverReads}, hold: 30 * time.Second},
 	{party: "reader of the output", stage: outputReader, faults: faults{gone, neverReads}, quick: true},
 	{party: "log folder", stage: logFolder, faults: faults{hungMount, removed}, survives: faults{removed}, quick: true},
+	{party: "log folder at a restart", stage: logFolder, faults: faults{hungMount}, restartRefusal: "open the log"},
+	{party: "log file", stage: logFile, faults: faults{hungOpenFile}, log: "log output is blocked", hold: 3 * time.Second, quick: true},
+	{party: "log file at a restart", stage: logFile, faults: faults{hungOpenFile}, restartRefusal: "agent.log"},
+	{party: "audit file", stage: auditFile, faults: faults{hungOpenFile}, log: "audit", reloadNeeds: true, restartRefusal: "audit.json", limit: 3 * time.Minute},
 	{party: "empty data folder", stage: emptyDataFolders, faults: faults{removed}, survives: faults{removed}, log: "data_dir", quick: true},
 	{party: "configuration file", stage: configFile, faults: faults{hungMount, removed}, log: "reload", reloadNeeds: true},
 	{party: "certificate file", stage: certificateFiles, faults: faults{hungMount, removed}, log: "reload", reloadNeeds: true},

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -37,7 +38,7 @@ type work struct {
 	start func() error
 	// try reports whether the work succeeds now. It is never called concurrently.
 	try func() error
-	// bounded, if set, checks what the broken party costs outside the agent.
+	// bounded, if set, checks what the broken party costs, apart from what a usage counts.
 	bounded func() error
 }
 
@@ -75,21 +76,66 @@ func (s *scenario) run() {
 	s.observe(attempts, baseline, logged)
 	s.disturb()
 	s.require("unrelated work after a reload", s.unrelatedWork())
+	if s.restartRefusal != "" {
+		s.requireRefusedRestart()
+	}
+	s.requireBounded()
 
 	s.repairParties()
 	s.await("the last attempt returns", attempts.stop)
 	s.awaitWorking("after the repair")
 	s.await("the agent is back at its baseline", func() error { return s.backAt(baseline) })
+	if s.restartRefusal != "" {
+		_, err := s.agent.CLI("restart").Run()
+		s.require("restart after the repair", err)
+		s.awaitWorking("after the restart")
+	}
 
 	s.breakParties()
 	defer s.exercise().cancel()
 	for start := time.Now(); time.Since(start) < defaultHold; time.Sleep(pause) {
 		s.require("unrelated work after the second fault", s.unrelatedWork())
 	}
-	code, err := s.agent.StopWith(syscall.SIGTERM, stopLimit)
+	code, err := s.stop()
 	s.require("stop beside the broken party", err)
 	if code < 0 {
 		s.t.Errorf("a signal ended the agent")
+	}
+}
+
+// stop sends SIGTERM. Linux ends no process while one of its open files hangs, so that fault is repaired once the agent has reacted.
+func (s *scenario) stop() (code int, err error) {
+	if !slices.Contains(s.faults, hungOpenFile) {
+		return s.agent.StopWith(syscall.SIGTERM, stopLimit)
+	}
+	var stopped sync.WaitGroup
+	stopped.Go(func() { code, err = s.agent.StopWith(syscall.SIGTERM, 2*stopLimit) })
+	reacted := proccluster.Poll(stopLimit, proccluster.Every(pause/4, func() error {
+		if s.within(promptLimit, "GET", "/v1/status/leader", "") == nil {
+			return errors.New("the agent still serves after SIGTERM")
+		}
+		return nil
+	}))
+	s.repairParties()
+	stopped.Wait()
+	return code, errors.Join(reacted, err)
+}
+
+func (s *scenario) requireRefusedRestart() {
+	s.t.Helper()
+	out, err := s.agent.CLI("restart").Run()
+	if said := fmt.Sprint(out, err); err == nil || !strings.Contains(said, "restart refused") || !strings.Contains(said, s.restartRefusal) {
+		s.t.Fatalf("restart beside the broken party: want a refusal with %q, got %s", s.restartRefusal, said)
+	}
+	s.require("unrelated work after a refused restart", s.unrelatedWork())
+}
+
+func (s *scenario) requireBounded() {
+	s.t.Helper()
+	for _, w := range s.works {
+		if w.bounded != nil {
+			s.require("the cost of the broken party", w.bounded())
+		}
 	}
 }
 
@@ -129,11 +175,7 @@ func (s *scenario) observe(a *attempts, baseline usage, logOffset int) {
 		if now := processes(); len(now) > len(baseline.processes)+maxProcesses*len(s.works) {
 			s.t.Fatalf("processes pile up: %v", now)
 		}
-		for _, w := range s.works {
-			if w.bounded != nil {
-				s.require("the cost of the broken party", w.bounded())
-			}
-		}
+		s.requireBounded()
 		pending := a.pending()
 		if s.log != "" && !named.MatchString(s.agent.Log()[logOffset:]) {
 			pending = errors.Join(pending, fmt.Errorf("no warning or error in the log matches %q", s.log))
