@@ -70,13 +70,18 @@ func (f fixture) generate(t *testing.T) {
 	inLog.verify(server)
 	files["state.snap"] = server.snapshot()
 	proccluster.Must(t, decodeSnapshot(t, files["state.snap"]).complete(f.release))
-	for name, data := range files {
+	files.save(t, f.path())
+}
+
+// save writes a fixture.
+func (a archive) save(t *testing.T, path string) {
+	for name, data := range a {
 		if bytes.Contains(data, []byte(os.TempDir()+"/")) {
 			t.Fatalf("%s contains a temporary path", name)
 		}
 	}
-	proccluster.Must(t, os.MkdirAll(filepath.Dir(f.path()), 0o755))
-	proccluster.Must(t, os.WriteFile(f.path(), files.pack(t), 0o644))
+	proccluster.Must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	proccluster.Must(t, os.WriteFile(path, a.pack(t), 0o644))
 }
 
 // writeRaftSnapshot runs the server until every table has rows in a Raft snapshot.

@@ -11,12 +11,16 @@
 // # Fixtures
 //
 // Each archive in testdata/VERSION holds the data directories of a killed server and client, and state.snap, a snapshot of the
-// state that the release reads from them. Every table has rows, except those of enrollment.
+// state that the release reads from them. Every table has rows, except those of enrollment and of gateway federation.
 // Half of the test data is in a Raft snapshot and half in the log after it.
 // Those of 0.2.0 also have KV history, named ports and peerings. Those of 0.3.0 add quotas, health history,
 // cluster registrations and held deletes. Those of 0.4.0 add query conditions, tag overrides and retired CA roots.
 // Those of 0.5.0 and 0.6.0 have the stored format of 0.4.0. Those of 0.7.0 add the origin of a replication source.
 // Those of 0.9.0 add mesh traffic between peers. Those of a patch release have the stored format of its minor version.
+//
+// From 0.10.0 on, gateways.tar.gz is a further fixture. It holds the data directories and snapshots of a primary and a secondary
+// datacenter that federate through mesh gateways, with federation states in both a Raft snapshot and the log.
+//
 // All keys and tokens in the fixtures are for this test only.
 //
 // The fixtures do not expire: key and session TTLs restart with each leader, the CA root, check TTLs and both histories

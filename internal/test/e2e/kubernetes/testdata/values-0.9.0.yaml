@@ -1,4 +1,4 @@
-# The defaults of the chart of 0.8.0.
+# The defaults of the chart of 0.9.0.
 fullnameOverride: ""
 userID: 65532
 image:
