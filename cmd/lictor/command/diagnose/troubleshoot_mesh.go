@@ -110,7 +110,12 @@ func (d *diagnosis) mesh(ctx context.Context, name, home string, only peerTarget
 	s := meshSearch{diagnosis: d, caller: name, home: home, only: only, chains: map[chainKey]*meshChain{}, targets: map[peerTarget]peerUse{},
 		verdicts: map[chainTarget]targetVerdict{}, gateways: map[string]gatewayList{}, names: map[string]map[string]bool{},
 		intentions: callerIntentions{client: d.client, caller: name}}
-	calls := s.calls(ctx, s.sidecars(ctx))
+	sidecars, err := s.sidecars(ctx)
+	if err != nil {
+		d.note("failed to read the sidecars of %s, so their upstreams were not checked: %s", name, err)
+		return
+	}
+	calls := s.calls(ctx, sidecars)
 	for _, c := range calls {
 		s.addPeerTargets(ctx, c)
 	}
@@ -165,9 +170,11 @@ func (d *diagnosis) meshInstances(ctx context.Context, path string, query url.Va
 }
 
 // sidecars returns the caller's sidecars, and reports those that are down.
-func (s *meshSearch) sidecars(ctx context.Context) []meshInstance {
-	// builtinProxies reports a failed read.
-	all, hidden, _ := s.meshInstances(ctx, "/v1/health/connect/"+s.caller, url.Values{"merge-central-config": {""}})
+func (s *meshSearch) sidecars(ctx context.Context) ([]meshInstance, error) {
+	all, hidden, err := s.meshInstances(ctx, "/v1/health/connect/"+s.caller, url.Values{"merge-central-config": {""}})
+	if err != nil {
+		return nil, err
+	}
 	if hidden {
 		s.note("the token hides sidecars of %s, so their upstreams were not checked. It needs service:read on them and node:read on their nodes", s.caller)
 	}
@@ -178,7 +185,7 @@ func (s *meshSearch) sidecars(ctx context.Context) []meshInstance {
 		}
 	}
 	printSome(s.note, down, "%d more sidecars are down")
-	return all
+	return all, nil
 }
 
 // calls lists the distinct upstreams of the sidecars, with those that look faulty first.

@@ -17,6 +17,7 @@ import (
 
 const (
 	forbiddenResponse = "403"
+	failedResponse    = "500"
 	filteredResponse  = "filtered"
 	healthySidecar    = `[{"Service":{"Kind":"connect-proxy","Address":"192.0.2.7","Port":21000}}]`
 )
@@ -43,6 +44,8 @@ func diagnoseMesh(t *testing.T, responses map[string]string, only peerTarget) (o
 		switch body {
 		case forbiddenResponse:
 			w.WriteHeader(http.StatusForbidden)
+		case failedResponse:
+			w.WriteHeader(http.StatusInternalServerError)
 		case filteredResponse:
 			w.Header().Set("X-Consul-Results-Filtered-By-ACLs", "true")
 			body = "[]"
@@ -130,6 +133,25 @@ func TestMeshUpstreams(t *testing.T) {
 		c.responses[web] = cmp.Or(c.responses[web], sidecarResponse(`"Upstreams":[{"DestinationName":"db"},{"DestinationName":"x","CentrallyConfigured":true}]`))
 		if out, _ := diagnoseMesh(t, c.responses, peerTarget{service: c.only}); !strings.Contains(out, c.want) || strings.Count(out, "note   ") != c.notes {
 			t.Errorf("%s: want %d notes and %q, got:\n%s", name, c.notes, c.want, out)
+		}
+	}
+}
+
+func TestFailedReadIsNoVerdict(t *testing.T) {
+	const web, db, chain = "health/connect/web", "health/connect/db", "discovery-chain/db"
+	subset := chainResponse("", `"a":{"Service":"db","Datacenter":"dc1","ServiceSubset":"v2","Subset":{"Filter":"x"}}`)
+	remote := chainResponse("", `"a":{"Service":"db","Datacenter":"dc2","MeshGateway":{"Mode":"remote"}}`)
+	for name, c := range map[string]struct {
+		responses      map[string]string
+		want, invented string
+	}{
+		"sidecars": {map[string]string{web: failedResponse}, "failed to read the sidecars of web", "no sidecar of web has the upstream"},
+		"subset":   {map[string]string{chain: subset, db + "?filter": "[]", db: failedResponse, "health/service/db": "[{}]"}, "failed to read it", "has no sidecar"},
+		"gateways": {map[string]string{chain: remote, "catalog/services": failedResponse}, "mesh gateways of dc2 were not checked", "no healthy mesh gateway"},
+	} {
+		c.responses[web] = cmp.Or(c.responses[web], sidecarResponse(`"Upstreams":[{"DestinationName":"db"}]`))
+		if out, _ := diagnoseMesh(t, c.responses, peerTarget{service: "db"}); !strings.Contains(out, c.want) || strings.Contains(out, c.invented) {
+			t.Errorf("%s: want %q and not %q, got:\n%s", name, c.want, c.invented, out)
 		}
 	}
 }

@@ -2,6 +2,8 @@ package diagnose
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -130,6 +132,21 @@ func TestTroubleshootProxy(t *testing.T) {
 		if err != nil || !strings.Contains(out, c.want) || strings.Count(out, "FOUND") != c.findings {
 			t.Errorf("%s: want %d findings and %q, got %v and\n%s", name, c.findings, c.want, err, out)
 		}
+	}
+}
+
+func TestProbeTimeoutIsNoClosedPort(t *testing.T) {
+	var out strings.Builder
+	d := &envoyDiagnosis{out: diagnosis{console: &cli.Console{Out: &out, Err: &out}}, state: new(envoyState), probes: map[string]error{}}
+	const clusters = `{"cluster_statuses":[{"name":"local_app","host_statuses":[{"address":{"socket_address":{"address":"127.0.0.1","port_value":1}}}]}]}`
+	if err := json.Unmarshal([]byte(clusters), d.state); err != nil {
+		t.Fatal(err)
+	}
+	expired, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	d.checkApplication(expired)
+	if text := out.String(); !strings.Contains(text, "did not accept a connection within 2s") || strings.Contains(text, "does not listen") {
+		t.Errorf("got %q", text)
 	}
 }
 
