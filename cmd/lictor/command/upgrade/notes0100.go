@@ -3,15 +3,8 @@ package upgrade
 func notesOf0100() []area {
 	return []area{
 		{"Agents, health checks and DNS", []note{
-			// No data tells which names a recursor knows.
-			{"recursor-order", before, nil,
-				"If your `recursors` answer different names, list only recursors that can answer all of them. " +
-					"While more than 256 queries wait, one that has stopped responding is now [tried last](docs/guides/dns.md), so another may return NXDOMAIN for its names."},
 			{"closed-output", before, nil,
 				"If a script ends the agent by closing its output, as `lictor agent -dev | grep -m1 running` does, stop the agent with a signal instead."},
-			{"script-timeout", before, nil,
-				"If a check's script calls `timeout` with a longer limit than the check's own, add `--foreground`. " +
-					"Otherwise three runs that time out [pause the check](docs/reference/health.md#commands-that-hang), which delays its recovery."},
 		}},
 		{"Service mesh", []note{
 			{"authorizer-cluster-names", before, nil,
