@@ -56,7 +56,6 @@ func (ch *Child) waitOnTerminal(c *Console) error {
 		}
 	}
 	_ = ch.group.Wait() // fails because the child has been reaped, but finishes copying its streams
-	_ = ch.group.Cmd.Process.Release()
 	switch {
 	case err != nil:
 		return fmt.Errorf("wait: %w", err)
