@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// cleanupTimeout limits the removal of a snapshot that failed verification.
+// cleanupTimeout limits how long a backup that has failed waits for the removal of its data.
 const cleanupTimeout = 10 * time.Second
 
 // ErrAbandoned is the cause to pass to abandon.WithGracePeriod, before anything that can hang. In that period, a canceled backup may

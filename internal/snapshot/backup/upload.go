@@ -58,7 +58,9 @@ func (u upload) send(ctx context.Context, r io.Reader) (int64, error) {
 	}
 	size, err := u.sendParts(ctx, id, buf, r)
 	if err != nil {
-		u.abort(cleanup, id)
+		wait, cancel := context.WithTimeout(cleanup, cleanupTimeout)
+		defer cancel()
+		u.abort(wait, id)
 	}
 	return size, err
 }

@@ -60,3 +60,31 @@ func TestAbortOutlastsGracePeriod(t *testing.T) {
 		})
 	}
 }
+
+// A backup that fails by itself reports that after ten seconds, even if S3 does not answer the abort.
+func TestSilentAbortDoesNotHoldUpFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, abortEnded := time.Now(), make(chan time.Duration, 10)
+		b := scriptedBucket(t, func(conn net.Conn, r *http.Request) {
+			io.Copy(io.Discard, r.Body)
+			if r.Method == http.MethodDelete {
+				conn.Read(make([]byte, 1)) // returns when the client gives up
+				abortEnded <- time.Since(start)
+				return
+			}
+			const body = "<InitiateMultipartUploadResult><UploadId>own</UploadId></InitiateMultipartUploadResult>"
+			fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+		})
+		_, err := b.Put(t.Context(), "a", func(w io.Writer) error {
+			io.CopyN(w, zeros{}, 16<<20+1)
+			return io.ErrNoProgress
+		})
+		if took := time.Since(start); !errors.Is(err, io.ErrNoProgress) || took != 10*time.Second {
+			t.Errorf("Put returned %v after %s, want 10s", err, took)
+		}
+		if took := <-abortEnded; took != time.Minute {
+			t.Errorf("the abort ended after %s, want a minute", took)
+		}
+		time.Sleep(time.Hour)
+	})
+}
