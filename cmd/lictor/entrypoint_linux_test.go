@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -210,4 +211,27 @@ func TestEntrypointRunsCommands(t *testing.T) {
 	im.expect(0, "lictor watch", entrypointName, "watch", "-help") // not watch(1)
 	im.expect(7, "a $b", entrypointName, "sh", "-c", `echo "$0"; exit 7`, "a $b")
 	im.expect(127, `Did you mean "agent"`, entrypointName, "agnet")
+}
+
+// A supervisor can ask the kernel to signal its child when it dies. That must reach a program that the entry point runs.
+func TestEntrypointKeepsParentDeathSignal(t *testing.T) {
+	t.Parallel()
+	im := newTestImage(t)
+	cmd := im.command(entrypointName, "sh", "-c", "echo; exec sleep 60")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	out, err := cmd.StdoutPipe()
+	im.must(err)
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread() // the thread is the parent, and ends with this goroutine
+		err := cmd.Start()
+		if err == nil {
+			_, err = out.Read(make([]byte, 1))
+		}
+		started <- err
+	}()
+	im.must(<-started)
+	if err := cmd.Wait(); cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGTERM {
+		t.Errorf("the program ended with %v, want SIGTERM", err)
+	}
 }
