@@ -14,6 +14,7 @@ import (
 	"lictor/agent/token"
 	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/atrest"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 )
@@ -21,6 +22,7 @@ import (
 // lifecycle ties a component's goroutines and resources to the agent's shutdown.
 type lifecycle struct {
 	Log      *slog.Logger
+	Problems *problem.Tracker
 	ctx      context.Context // canceled when the agent stops
 	tasks    sync.WaitGroup  // goroutines that shutdown waits for
 	cleanups []func() error

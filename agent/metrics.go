@@ -1,10 +1,12 @@
 package agent
 
 import (
+	"strconv"
 	"strings"
 
 	"lictor/agent/config"
 	"lictor/agent/local"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/telemetry"
 )
 
@@ -52,5 +54,15 @@ func declareSyncMetric(state *local.State, metrics *telemetry.Registry) {
 	metrics.GaugeFunc("agent.sync.failures", func() float64 {
 		n, _ := state.SyncFailures()
 		return float64(n)
+	})
+}
+
+// declareProblemMetric exports the number of persistent problems by code.
+func declareProblemMetric(problems *problem.Tracker, metrics *telemetry.Registry) {
+	metrics.Collect(func(emit telemetry.Emit) {
+		problems.Gauges(func(k problem.Kind, n int) {
+			emit("agent.problems", float64(n), telemetry.Label{Name: "code", Value: string(k.Code)},
+				telemetry.Label{Name: "needs_action", Value: strconv.FormatBool(k.NeedsAction)})
+		})
 	})
 }

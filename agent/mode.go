@@ -44,7 +44,7 @@ func (a *Agent) openMode() error {
 	}
 	s := server.New(server.Config{
 		Context: a.ctx, Go: a.tasks.Go, Fail: a.fail, Settings: a.Cfg, Current: a.current.Load, NodeID: a.NodeID, Started: a.started, Build: a.Build.id(),
-		Log: a.Log, Metrics: a.Metrics, Keyring: &a.keyring, DiskFault: a.Disk, DialCheck: a.DialCheck, CheckTLS: a.transport.checkTLS(),
+		Log: a.Log, Problems: a.Problems, Metrics: a.Metrics, Keyring: &a.keyring, DiskFault: a.Disk, DialCheck: a.DialCheck, CheckTLS: a.transport.checkTLS(),
 		LAN: a.pools.lan, WAN: a.pools.wan, Mux: a.transport.mux, TLS: a.transport.certs, Routing: routing, DialRaft: a.transport.dialRaft, DialPeer: a.transport.wan().Dial,
 		CatalogNode: a.node, Tags: a.pools.tags, ResolveInTx: a.acls.inTx(), TriggerSync: triggerSync, OnBootstrapReset: a.audit.auditBootstrapReset,
 		OnEnroll:         a.audit.auditEnrollment,

@@ -68,6 +68,14 @@ func (h agentHandler) security(w http.ResponseWriter, r *http.Request) (any, err
 	return h.Security(r.Context(), parameters(r).Has("warnings")), nil
 }
 
+// problems handles GET /v1/agent/problems.
+func (h agentHandler) problems(_ http.ResponseWriter, r *http.Request) (any, error) {
+	if err := h.require(r, acl.Agent, h.Node, acl.Read); err != nil {
+		return nil, err
+	}
+	return h.Problems.List(), nil
+}
+
 // version handles GET /v1/agent/version. It requires no token.
 func (h agentHandler) version(http.ResponseWriter, *http.Request) (any, error) {
 	return h.Process.Version(), nil

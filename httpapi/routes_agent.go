@@ -4,6 +4,7 @@ import (
 	"lictor/catalog"
 	"lictor/gossip/userevent"
 	"lictor/httpapi/spec"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/telemetry"
 )
 
@@ -163,6 +164,11 @@ func agentRoutes(s *Server) []route {
 			Permission: "`agent:read`.",
 			Params:     []spec.Param{spec.Flag("warnings", "Also list ACL settings that keep DNS from resolving services.")},
 			Response:   []SecurityFinding{},
+		})),
+		on("/v1/agent/problems", bind(get, h.problems, spec.Operation{
+			Summary:    "List what keeps failing on this agent, with the last error, root cause first.",
+			Permission: "`agent:read`.",
+			Response:   []problem.Problem{},
 		})),
 		on("/v1/agent/at-rest", bind(get, h.atRest, spec.Operation{
 			Summary:    "Report which keys encrypt this agent's stored data.",

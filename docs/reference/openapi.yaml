@@ -1781,6 +1781,24 @@ paths:
         default: {$ref: '#/components/responses/Error'}
       summary: Stream this agent's log
       tags: [Agent]
+  /v1/agent/problems:
+    get:
+      description: |-
+        List what keeps failing on this agent, with the last error, root cause first.
+
+        Permission: `agent:read`.
+      operationId: getAgentProblems
+      responses:
+        "200":
+          content:
+            application/json:
+              schema:
+                items: {$ref: '#/components/schemas/Problem'}
+                type: array
+          description: Success.
+        default: {$ref: '#/components/responses/Error'}
+      summary: List what keeps failing on this agent, with the last error, root cause first
+      tags: [Agent]
   /v1/agent/ready:
     get:
       description: |-
@@ -9749,6 +9767,32 @@ components:
         Type:
           description: '"name_prefix_match", or "" for a plain query'
           type: string
+      type: object
+    Problem:
+      properties:
+        Advice: {description: the usual remedy, type: string}
+        CausedBy:
+          description: another listed problem that explains this one
+          type: string
+        Code:
+          description: the kind of problem, which has a section in the manual
+          type: string
+        Count: {description: failures since then, format: uint64, type: integer}
+        Error:
+          description: the last error, which can contain text from a peer
+          type: string
+        Last: {description: of the last failure, format: date-time, type: string}
+        Persistent:
+          description: it has lasted long enough for a warning
+          type: boolean
+        Since:
+          description: of the first failure after the last success
+          format: date-time
+          type: string
+        Subject:
+          description: the server, datacenter or other party; for a listener, the last peer that it refused
+          type: string
+        Summary: {description: what fails, type: string}
       type: object
     ProxyDefaultsEntry:
       properties:

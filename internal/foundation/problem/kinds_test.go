@@ -1,0 +1,26 @@
+package problem
+
+import (
+	"regexp"
+	"testing"
+)
+
+func TestKindsAreConsistent(t *testing.T) {
+	earlier := map[Code]Kind{}
+	for _, k := range Kinds() {
+		if _, repeated := earlier[k.Code]; repeated || !regexp.MustCompile(`^[a-z]+(_[a-z]+)*$`).MatchString(string(k.Code)) {
+			t.Errorf("code %q is repeated or malformed", k.Code)
+		}
+		if k.Summary == "" || k.Advice == "" {
+			t.Errorf("%s needs a summary and advice", k.Code)
+		}
+		for _, code := range k.Causes {
+			if cause, ok := earlier[code]; !ok {
+				t.Errorf("%s must follow its cause %s", k.Code, code)
+			} else if k.NeedsAction && !cause.NeedsAction {
+				t.Errorf("%s would hide the alert for %s", code, k.Code)
+			}
+		}
+		earlier[k.Code] = k
+	}
+}

@@ -1,0 +1,5 @@
+package problem
+
+func listenerKinds() []Kind {
+	return []Kind{}
+}

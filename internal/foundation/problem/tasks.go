@@ -1,0 +1,5 @@
+package problem
+
+func taskKinds() []Kind {
+	return []Kind{}
+}

@@ -1,0 +1,227 @@
+package problem
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode"
+
+	"lictor/internal/foundation/shorten"
+)
+
+const (
+	defaultAfter   = 15 * time.Second
+	defaultExpires = 5 * time.Minute
+	warnInterval   = time.Minute // for each kind
+
+	maxSubjects     = 16 // for each kind; further ones are recorded once there is room
+	maxSubjectBytes = 256
+	maxErrorBytes   = 2048
+)
+
+// A Tracker holds the problems of one agent. It is safe for concurrent use, and a nil Tracker ignores reports.
+type Tracker struct {
+	log    *slog.Logger
+	kinds  []*state
+	byCode map[Code]*state
+
+	mu      sync.Mutex // guards stopped, the states and their entries
+	stopped bool
+}
+
+// state holds the problems of one kind.
+type state struct {
+	Kind
+	failing  atomic.Bool // entries is not empty; spares a success the mutex
+	entries  []*entry    // oldest first
+	warnedAt time.Time
+	warned   bool // the log has the failure, but not yet its end
+	seen     bool // it has been persistent
+}
+
+type entry struct {
+	key, subject, err string
+	since, last       time.Time
+	count             uint64
+	expiry            *time.Timer
+}
+
+// NewTracker returns a Tracker for the given kinds, which ignores other codes. The caller must call Stop.
+func NewTracker(log *slog.Logger, kinds []Kind) *Tracker {
+	t := &Tracker{log: log, byCode: map[Code]*state{}}
+	for _, k := range kinds {
+		k.After, k.Expires = cmp.Or(k.After, defaultAfter), cmp.Or(k.Expires, defaultExpires)
+		s := &state{Kind: k}
+		t.kinds, t.byCode[k.Code] = append(t.kinds, s), s
+	}
+	return t
+}
+
+// Stop discards all problems without logging, and ignores later reports.
+func (t *Tracker) Stop() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.stopped = true
+	for _, s := range t.kinds {
+		s.remove(func(*entry) bool { return true })
+	}
+}
+
+// Report records the result of a loop's attempt. The subject names the party, if the loop has several, or is empty. A nil error
+// ends that subject's problem, and is cheap. A canceled attempt has no result, and is ignored. Report may write to the log.
+func (t *Tracker) Report(code Code, subject string, err error) {
+	subject = shorten.Text(subject, maxSubjectBytes)
+	if err == nil {
+		t.end(code, func(e *entry) bool { return e.key == subject })
+	} else if !errors.Is(err, context.Canceled) {
+		t.fail(code, subject, subject, err)
+	}
+}
+
+// Refuse records that a listener refused a peer. All peers share one problem, which names the last of them.
+func (t *Tracker) Refuse(code Code, peer string, err error) {
+	t.fail(code, "", shorten.Text(peer, maxSubjectBytes), err)
+}
+
+// Forget ends all problems of a kind, as when its loop stops with the leader's term.
+func (t *Tracker) Forget(code Code) { t.end(code, func(*entry) bool { return true }) }
+
+func (t *Tracker) state(code Code) *state {
+	if t == nil {
+		return nil
+	}
+	return t.byCode[code]
+}
+
+func (t *Tracker) fail(code Code, key, subject string, err error) {
+	s := t.state(code)
+	if s == nil {
+		return
+	}
+	if p, warn := t.record(s, key, subject, shorten.WithEllipsis(err.Error(), maxErrorBytes)); warn {
+		attrs := []any{Attribute, string(code), "for", p.Last.Sub(p.Since).Round(time.Second), "failures", p.Count, "error", p.Error}
+		if p.Subject != "" {
+			attrs = slices.Insert(attrs, 2, "subject", any(p.Subject))
+		}
+		t.log.Warn(p.Summary, attrs...)
+	}
+}
+
+// record adds a failure, and returns the problem if a warning is due.
+func (t *Tracker) record(s *state, key, subject, text string) (_ Problem, warn bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	i := slices.IndexFunc(s.entries, func(e *entry) bool { return e.key == key })
+	if t.stopped || (i < 0 && len(s.entries) >= maxSubjects) {
+		return Problem{}, false
+	}
+	if i < 0 {
+		expire := func() { t.end(s.Code, func(e *entry) bool { return time.Since(e.last) >= s.Expires }) }
+		i, s.entries = len(s.entries), append(s.entries, &entry{key: strings.Clone(key), since: now, expiry: time.AfterFunc(s.Expires, expire)})
+		s.failing.Store(true)
+	}
+	e := s.entries[i]
+	e.subject, e.err, e.last, e.count = strings.Clone(subject), text, now, e.count+1
+	e.expiry.Reset(s.Expires)
+	if !s.persists(e) || t.cause(s) != "" || now.Sub(s.warnedAt) < warnInterval {
+		return Problem{}, false
+	}
+	s.warnedAt, s.warned = now, true
+	return t.describe(s, e), s.OwnLog == LogsNothing
+}
+
+func (t *Tracker) end(code Code, ended func(*entry) bool) {
+	s := t.state(code)
+	if s == nil || !s.failing.Load() {
+		return
+	}
+	t.mu.Lock()
+	s.remove(ended)
+	recovered := s.warned && !slices.ContainsFunc(s.entries, s.persists)
+	s.warned = s.warned && !recovered
+	t.mu.Unlock()
+	if recovered && s.OwnLog != LogsFailuresAndRecovery {
+		t.log.Info("problem has ended", Attribute, string(code))
+	}
+}
+
+func (s *state) remove(ended func(*entry) bool) {
+	s.entries = slices.DeleteFunc(s.entries, func(e *entry) bool {
+		if !ended(e) {
+			return false
+		}
+		e.expiry.Stop()
+		return true
+	})
+	s.failing.Store(len(s.entries) > 0)
+}
+
+func (s *state) persists(e *entry) bool { return e.last.Sub(e.since) >= s.After }
+
+// cause returns the first problem that explains those of s, or "".
+func (t *Tracker) cause(s *state) Code {
+	for _, code := range s.Causes {
+		if t.byCode[code].failing.Load() {
+			return code
+		}
+	}
+	return ""
+}
+
+func (t *Tracker) describe(s *state, e *entry) Problem {
+	return Problem{Code: s.Code, Summary: s.Summary, Subject: oneLine(e.subject), Error: oneLine(e.err), Advice: s.Advice,
+		Since: e.since, Last: e.last, Count: e.count, Persistent: s.persists(e), CausedBy: t.cause(s)}
+}
+
+// oneLine replaces each run of spaces and unprintable characters with a space, so that a peer can neither add lines nor control a terminal.
+func oneLine(text string) string {
+	return strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, "?"), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
+}
+
+// List returns all problems, also those that are not persistent yet. Each precedes those that it causes. The result is never nil.
+func (t *Tracker) List() []Problem {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := []Problem{}
+	for _, s := range t.kinds {
+		for _, e := range s.entries {
+			all = append(all, t.describe(s, e))
+		}
+	}
+	return all
+}
+
+// LastError returns the unchanged error of a kind's oldest problem, or "" if it has none.
+func (t *Tracker) LastError(code Code) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if entries := t.byCode[code].entries; len(entries) > 0 {
+		return entries[0].err
+	}
+	return ""
+}
+
+// Gauges passes emit the number of each kind's persistent problems that no other explains. It omits kinds that have never had
+// one, and reports 0 for the others, because statsd keeps a gauge's last value. emit must not use the Tracker.
+func (t *Tracker) Gauges(emit func(k Kind, problems int)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, s := range t.kinds {
+		n := 0
+		for _, e := range s.entries {
+			if s.persists(e) && t.cause(s) == "" {
+				n++
+			}
+		}
+		if s.seen = s.seen || n > 0; s.seen {
+			emit(s.Kind, n)
+		}
+	}
+}
