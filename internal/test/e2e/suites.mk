@@ -48,6 +48,8 @@ e2e-mesh: build $(call released,$(call releases_from,0.3.0)) ## send real traffi
 	$(E2E) -parallel 12 -exec 'unshare --map-root-user --net' ./internal/test/e2e/meshtraffic -seed $(or $(SEED),0)
 e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path
 	$(E2E) -timeout 20m ./internal/test/e2e/migration
+e2e-mistakes: build ## stage usual set-up mistakes, and require that the log and troubleshoot name them; RUN=TestQuick selects the gate's part; needs Linux, iproute2, iptables and script
+	$(E2E) -parallel 12 -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/mistakes
 e2e-outside: build ## break everything around the agent, such as check targets, S3, Vault, folders, scripts and clients; RUN=TestQuick selects the gate's part; needs Linux and iproute2, and root and /dev/fuse for all tests
 	$(E2E) -parallel 32 -timeout 30m ./internal/test/e2e/outside
 e2e-production: build $(call released,$(call releases_from,0.4.0)) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
