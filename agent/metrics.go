@@ -3,6 +3,7 @@ package agent
 import (
 	"strconv"
 	"strings"
+	"time"
 
 	"lictor/agent/config"
 	"lictor/agent/local"
@@ -55,6 +56,12 @@ func declareSyncMetric(state *local.State, metrics *telemetry.Registry) {
 		n, _ := state.SyncFailures()
 		return float64(n)
 	})
+}
+
+// declareStartMetric exports the agent's start time. Unlike the start time of the process, it also changes with a restart in place.
+func declareStartMetric(metrics *telemetry.Registry) {
+	started := float64(time.Now().Unix())
+	metrics.GaugeFunc("agent.start_time", func() float64 { return started })
 }
 
 // declareProblemMetric exports the number of persistent problems by code.

@@ -85,6 +85,7 @@ func monitoredMetrics(t *testing.T) map[string]bool {
 	delete(names, "up")                                  // Prometheus generates it.
 	delete(names, "consul_xds_server_proxyDisconnected") // It needs an Envoy that has gone away; the tests of package xds cover it.
 	delete(names, "consul_peering_healthy")              // It needs an established peering.
+	delete(names, "consul_agent_problems")               // It needs a persistent problem; the tests of package agent cover it.
 	otherPrograms := regexp.MustCompile(`^(consul_mesh_proxy|envoy|lictor_k8s_sync)_`)
 	maps.DeleteFunc(names, func(name string, _ bool) bool { return otherPrograms.MatchString(name) })
 	return names

@@ -9,6 +9,20 @@ groups:
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
           description: Check the agent and the scrape token.
+      # An upgrade and its rollback restart an agent twice, and turning on TLS or gossip encryption in stages does so three times.
+      - alert: LictorAgentRestarting
+        expr: changes(consul_agent_start_time{job="lictor"}[30m]) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} restarted more than 3 times in 30 minutes"
+          description: Read the agent's log before each start, and check whether it ran out of memory.
+      - alert: LictorAgentProblem
+        expr: consul_agent_problems{job="lictor", needs_action="true"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} in {{ $labels.dc }} has the problem {{ $labels.code }}"
+          description: "Run lictor troubleshoot leader against that agent for the error. See docs/reference/problems.md#{{ $labels.code }}"
       - alert: LictorNoTargets
         expr: absent(up{job="lictor"})
         for: 5m

@@ -16,6 +16,44 @@ tests:
             exp_annotations:
               summary: Prometheus cannot scrape a
               description: Check the agent and the scrape token.
+  - name: AgentRestarting
+    interval: 1m
+    input_series:
+      - {series: 'consul_agent_start_time{job="lictor", dc="bad", instance="fast"}', values: 1000+60x10 1600x49}
+      - {series: 'consul_agent_start_time{job="lictor", dc="bad", instance="missed-scrapes"}', values: 1 stale 2 stale _ 3 stale 4 stale 5x51}
+      - {series: 'consul_agent_start_time{job="lictor", dc="good", instance="restarted"}', values: 1x4 stale 2x54}
+      - {series: 'consul_agent_start_time{job="lictor", dc="good", instance="upgraded"}', values: _x5 1x55}
+      - {series: 'consul_agent_start_time{job="lictor", dc="good", instance="three-stages"}', values: 1 1 2 2 3 3 4x54}
+    alert_rule_test:
+      - {alertname: LictorAgentRestarting, eval_time: 3m}
+      - alertname: LictorAgentRestarting
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: fast}
+            exp_annotations:
+              summary: fast restarted more than 3 times in 30 minutes
+              description: Read the agent's log before each start, and check whether it ran out of memory.
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: missed-scrapes}
+            exp_annotations:
+              summary: missed-scrapes restarted more than 3 times in 30 minutes
+              description: Read the agent's log before each start, and check whether it ran out of memory.
+      - {alertname: LictorAgentRestarting, eval_time: 40m}
+  - name: AgentProblem
+    interval: 1m
+    input_series:
+      - {series: 'consul_agent_problems{job="lictor", dc="bad", instance="a", code="join_failed", needs_action="true"}', values: 1x30 0x10}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="brief", code="rpc_failed", needs_action="true"}', values: _x26 1x3 0x10}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="a", code="other", needs_action="false"}', values: 1x40}
+    alert_rule_test:
+      - {alertname: LictorAgentProblem, eval_time: 4m}
+      - alertname: LictorAgentProblem
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a, code: join_failed, needs_action: "true"}
+            exp_annotations:
+              summary: a in bad has the problem join_failed
+              description: Run lictor troubleshoot leader against that agent for the error. See docs/reference/problems.md#join_failed
+      - {alertname: LictorAgentProblem, eval_time: 32m}
   - name: NoTargets
     interval: 1m
     input_series:

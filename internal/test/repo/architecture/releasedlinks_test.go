@@ -76,6 +76,7 @@ var releasedLinks = []string{
 	"reference/migration.md#consul-122-to-21",
 	"reference/migration.md#federation-through-mesh-gateways",
 	"reference/performance.md#large-changing-state",
+	"reference/problems.md",
 	"reference/quotas.md",
 	"reference/quotas.md#size-quotas",
 	"reference/quotas.md#token-quotas",
