@@ -121,6 +121,11 @@ func (h *host) problems() (problems []problem.Problem, err error) {
 	return problems, err
 }
 
+// logLines returns the agent's log. The indented lines of a value are appended to the line that they continue.
+func (h *host) logLines() []string {
+	return strings.Split(strings.ReplaceAll(h.Log(), "\n  ", " "), "\n")
+}
+
 // lictor runs a command on a terminal, where hints appear, and returns its output. Any exit code is accepted.
 func (h *host) lictor(arguments string) string {
 	h.t.Helper()

@@ -100,7 +100,7 @@ func (r row) checkRepaired(s *site, h *host, restarted bool) {
 		})
 	}
 	if r.code != "" && r.log != "" && !restarted {
-		s.eventually("the log has the recovery", func() error { return matches(`INFO.*`+r.attribute(), h.Log()) })
+		s.eventually("the log has the recovery", func() error { return matches(`INFO.*`+r.attribute(), strings.Join(h.logLines(), "\n")) })
 	}
 	if r.command != "" && r.prints != "" {
 		s.eventually("the command no longer names the cause", func() error {
@@ -126,7 +126,7 @@ func (r row) listed(h *host) error {
 }
 
 func (r row) logged(h *host) error {
-	for line := range strings.Lines(h.Log()) {
+	for _, line := range h.logLines() {
 		if matches(r.log, line) == nil && (r.code == "" || matches(r.attribute(), line) == nil) {
 			return nil
 		}
