@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	expcredentials "google.golang.org/grpc/experimental/credentials"
 	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/peer"
 
 	"lictor/catalog"
 )
@@ -68,9 +69,11 @@ func (p *grpcProber) probe(ctx context.Context) result {
 		return failed(err)
 	}
 	defer conn.Close()
-	resp, err := grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: p.service})
+	var server peer.Peer
+	resp, err := grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: p.service}, grpc.Peer(&server))
 	if err != nil {
 		r := failed(err)
+		r.unconnected = server.Addr == nil
 		if cause := dialErr.Load(); cause != nil && *cause != nil {
 			r.err = *cause
 		}

@@ -99,8 +99,12 @@ func (s *checkSet) warnIfUnmarked(tx *state.Tx, c check) {
 func (s *checkSet) start(key string, c check, status string) {
 	running := &runningCheck{check: c}
 	s.checks[key] = running
+	node, id := c.node, c.id
 	err := s.scheduler.Add(health.Check{ID: key, ServiceID: c.serviceID, Definition: s.definition(c), Status: status,
 		Admit: func(run health.Run) bool { return s.admit(key, running, run) },
+		LogFirstFailure: func(attrs ...any) {
+			s.conf.Log.With("node", node, "check", id).Info("external check failed for the first time", attrs...)
+		},
 		Report: func(status, output string) {
 			s.mu.Lock()
 			defer s.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -77,4 +78,23 @@ func TestDeregistrationWaitsForRunningProbe(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFirstFailedRunIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		s := newCheckSet(&Config{Log: slog.New(slog.NewTextHandler(&log, nil)), DiscardOutput: func() bool { return false },
+			Dial: func(context.Context, string, string) (net.Conn, error) {
+				return nil, &net.OpError{Op: "dial", Err: net.ErrClosed}
+			}})
+		s.mu.Lock()
+		s.start("db", check{node: "ext", id: "db", target: &catalog.CheckTarget{TCP: "192.0.2.7:80"}}, catalog.Critical)
+		s.checks["db"].status = catalog.Critical // as after a first result, so a failure is not suspect
+		s.mu.Unlock()
+		time.Sleep(5 * time.Minute)
+		s.close()
+		if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, `first time" node=ext check=db error="dial`) {
+			t.Errorf("got:\n%s", got)
+		}
+	})
 }
