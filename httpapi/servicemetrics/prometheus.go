@@ -12,12 +12,15 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"lictor/internal/foundation/shorten"
 )
 
 const (
 	maxResponseBytes = 4 << 20 // about 2,500 edges
 	maxJSONValues    = 250_000
 	maxValue         = 1e15 // keeps sums finite
+	maxReasonBytes   = 500  // of an error or the warnings in the log
 )
 
 // A responseError says what is wrong with a response of Prometheus, without quoting it.
@@ -30,12 +33,15 @@ const (
 	errMalformed responseError = "the response is not a Prometheus query result; check ui_config.metrics_proxy.base_url"
 )
 
-// publicError returns the error for API clients. A network error can contain addresses and received bytes, so only the log has it.
+// publicError returns the error for API clients. Only the log has a network error or the reason that Prometheus gives,
+// because they can contain addresses and received bytes.
 func publicError(ctx context.Context, err error) error {
 	var response responseError
 	switch {
-	case err == nil, errors.As(err, &response):
-		return err
+	case err == nil:
+		return nil
+	case errors.As(err, &response):
+		return response
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return ErrTimeout
 	}
@@ -82,27 +88,41 @@ func (r *Reader) post(ctx context.Context, path string, form url.Values) ([]seri
 		return nil, err
 	}
 	defer resp.Body.Close()
+	response, err := decode(resp.Body)
 	if resp.StatusCode != http.StatusOK {
-		return nil, responseError(fmt.Sprintf("the query failed: Prometheus returned status %d", resp.StatusCode))
+		err = responseError(fmt.Sprintf("the query failed: Prometheus returned status %d", resp.StatusCode))
 	}
-	return decode(resp.Body)
+	switch {
+	case err != nil && response.Error != "":
+		return nil, fmt.Errorf("%w: %s", err, shorten.WithEllipsis(response.Error, maxReasonBytes))
+	case err != nil:
+		return nil, err
+	case len(response.Warnings) > 0 && r.warnings.Allow("warnings"):
+		r.config.Log.Warn("Prometheus returned warnings, so the traffic in the web UI may be incomplete",
+			"warnings", shorten.WithEllipsis(strings.Join(response.Warnings, "; "), maxReasonBytes))
+	}
+	return response.Data.Result, nil
 }
 
-func decode(from io.Reader) ([]series, error) {
+type queryResponse struct {
+	Status, Error string
+	Warnings      []string
+	Data          struct{ Result []series }
+}
+
+// decode reads a response. After an error, the response's Error may have the reason.
+func decode(from io.Reader) (queryResponse, error) {
+	var response queryResponse
 	body, err := io.ReadAll(io.LimitReader(from, maxResponseBytes+1))
 	if err != nil {
-		return nil, fmt.Errorf("read response: %w", err)
+		return response, fmt.Errorf("read response: %w", err)
 	}
 	// Counting the values first limits the memory that a body of tiny ones would take.
 	if len(body) > maxResponseBytes || bytes.Count(body, []byte(",")) > maxJSONValues {
-		return nil, errTooLarge
-	}
-	var response struct {
-		Status string
-		Data   struct{ Result []series }
+		return response, errTooLarge
 	}
 	if json.Unmarshal(body, &response) != nil || response.Status != "success" {
-		return nil, errMalformed
+		return response, errMalformed
 	}
-	return response.Data.Result, nil
+	return response, nil
 }

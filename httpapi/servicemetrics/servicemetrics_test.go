@@ -199,3 +199,29 @@ func TestSlowPrometheus(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyTheLogHasReasonsAndWarnings(t *testing.T) {
+	reason := "too many samples" + strings.Repeat(".", 10_000)
+	for name, c := range map[string]struct {
+		code  int
+		body  string
+		fails bool
+	}{
+		"error":          {http.StatusUnprocessableEntity, `{"status": "error", "error": "` + reason + `"}`, true},
+		"error with 200": {http.StatusOK, `{"status": "error", "error": "` + reason + `"}`, true},
+		"warnings":       {http.StatusOK, `{"status": "success", "warnings": ["a store is down", "` + reason + `"]}`, false},
+	} {
+		var log strings.Builder
+		r := newReader(t, "http://prometheus.invalid", &log)
+		r.transport = transportFunc(func(*http.Request) (*http.Response, error) {
+			return &http.Response{StatusCode: c.code, Body: io.NopCloser(strings.NewReader(c.body))}, nil
+		})
+		report, err := r.Read(t.Context(), "web", "dc1")
+		if (err != nil) != c.fails || strings.Contains(fmt.Sprint(report, err), "samples") {
+			t.Errorf("%s: the client got %v and %v", name, report, err)
+		}
+		if strings.Count(log.String(), "too many samples") != 1 || log.Len() > 2*maxReasonBytes {
+			t.Errorf("%s: want one short line with the reason, got:\n%s", name, &log)
+		}
+	}
+}
