@@ -13,10 +13,13 @@ import (
 
 // Hint writes advice to standard error if that is a terminal, so that scripts never see it.
 func (c *Console) Hint(text string) {
-	if asTerminal(c.Err) != nil {
+	if c.ShowsHints() {
 		c.Warnf("%s\n", text)
 	}
 }
+
+// ShowsHints reports whether Hint writes anything. Check it before work that only a hint needs.
+func (c *Console) ShowsHints() bool { return asTerminal(c.Err) != nil }
 
 // ExplainList tells a user at a terminal if ACLs hid, or may have hidden, a part of the list that cl has read, because they filter
 // without an error. Defer the call, so that a long list does not scroll the hint away.

@@ -85,8 +85,21 @@ func probePorts(ctx context.Context, c *cli.Console, host string, ports []string
 			c.Printf("TCP: Port %s on %s is closed, unreachable, or the connection timed out.\n", port, host)
 		}
 	}
+	if !isLoopback(host) && hidesAPI(ports, open) {
+		c.Hint("An agent seems to run there, but its HTTP API is not reachable. The API, the web UI and DNS listen only on loopback by default.\n" +
+			"To serve other hosts, enable ACLs first, and then set client_addr. If that is set, check the firewall.")
+	}
 	if !slices.Contains(open, true) {
 		return cli.Failf("No probed port on %s is open: check that an agent is running and listening on that address (client_addr, bind_addr)", host)
 	}
 	return nil
+}
+
+// hidesAPI reports whether the standard gossip port is open, but the standard ports of the HTTP API are not.
+func hidesAPI(ports []string, open []bool) bool {
+	isOpen := func(port string) bool {
+		i := slices.Index(ports, port)
+		return i >= 0 && open[i]
+	}
+	return isOpen("8301") && slices.Contains(ports, "8500") && !isOpen("8500") && !isOpen("8501")
 }
