@@ -321,7 +321,7 @@ func commands() []cli.Command {
 			Example: "lictor troubleshoot ports -host=10.0.0.1 -ports=8300,8301", New: diagnose.NewTroubleshootPorts},
 		{Name: "troubleshoot proxy", Args: "[flags]", About: "Diagnose an Envoy proxy and one of its upstreams through Envoy's admin API. " +
 			"Run it on Envoy's host, because it tries to connect to the local application and to endpoints that Envoy has failed to reach. " +
-			"As in Consul, the exit code is 0 even if a problem is found.",
+			"As in Consul, the exit code is 0 even if a problem is found. Without an upstream, it prints its other checks and exits with 1.",
 			Example: "lictor troubleshoot proxy -upstream-envoy-id=db", New: diagnose.NewTroubleshootProxy},
 		{Name: "troubleshoot service", Args: "[flags] SERVICE", About: "Diagnose why instances are missing from DNS, or why their mesh calls fail.",
 			Example: "lictor troubleshoot service web", New: diagnose.NewTroubleshootService},

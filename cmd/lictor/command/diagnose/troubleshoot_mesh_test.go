@@ -86,6 +86,9 @@ func TestMeshUpstreams(t *testing.T) {
 	failing := func(kind, status string) string {
 		return `[{"Service":{"Kind":"connect-proxy"},"Checks":[{"ServiceID":"x","Type":"` + kind + `","Status":"` + status + `"}]}]`
 	}
+	oneDown := func(healthy int) string {
+		return "[" + strings.Repeat("{},", healthy) + failing("alias", "critical")[1:]
+	}
 	subset := func(s string) string {
 		return chainResponse("", `"a":{"Service":"db","Datacenter":"dc1","ServiceSubset":"v2","Subset":{`+s+`}}`)
 	}
@@ -120,6 +123,9 @@ func TestMeshUpstreams(t *testing.T) {
 		"hidden sidecars":    {responses{web: filteredResponse}, 1, "the token hides sidecars of web", ""},
 		"unused failover":    {responses{chain: failover, "health/connect/spare": "[]"}, 0, `upstream "db": 1 of 1`, ""},
 		"failover":           {responses{chain: failover, db: "[]"}, 1, `ok     upstream "db", failing over to service "spare"`, ""},
+		"partial failover":   {responses{chain: failover, db: oneDown(2), "health/connect/spare": "[]"}, 2, `failing over to service "spare": no service`, ""},
+		"enough instances":   {responses{chain: failover, db: oneDown(3), "health/connect/spare": "[]"}, 0, "3 of 4", ""},
+		"nowhere to spill":   {responses{db: oneDown(1)}, 0, "1 of 2", ""},
 		"no remote gateway":  {responses{chain: remote, "catalog/services@dc1": `{"g":[]}`, "health/service/g": healthySidecar}, 1, "dc2 has no healthy mesh", ""},
 		"query":              {responses{web: query, "query/q/execute": `{"Service":"db","Nodes":[{}]}`, check: denied}, 1, `query "q": no intention`, ""},
 		"not an upstream":    {responses{}, 1, `no sidecar of web has the upstream "api"`, "api"},

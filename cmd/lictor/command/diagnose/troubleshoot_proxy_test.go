@@ -106,6 +106,8 @@ func TestTroubleshootProxy(t *testing.T) {
 		findings  int
 		want      string
 	}{
+		"no endpoints":     {responses{"/clusters": "{}"}, 1, "node:read"},
+		"far application":  {responses{"/clusters": host(reachable, "", 2)}, 0, "the destination's sidecar may not reach its application"},
 		"healthy":          {nil, 0, "intentions allow web to call db"},
 		"expired":          {responses{"/certs": leaf(-2*time.Hour, -time.Hour)}, 1, "certificate expired at"},
 		"not yet valid":    {responses{"/certs": leaf(time.Hour, 2*time.Hour)}, 1, "not valid before"},
@@ -176,5 +178,53 @@ func TestTroubleshootBoundsEnvoyOutput(t *testing.T) {
 	out, err = runWithMockEnvoy(t, NewTroubleshootProxy, responses, "-upstream-envoy-id=router")
 	if err != nil || strings.Count(out, "\n") > 30 || !strings.Contains(out, "only 10 of 1004 clusters") {
 		t.Errorf("proxy: %v\n%s", err, out)
+	}
+}
+
+func TestProxyWithoutUpstream(t *testing.T) {
+	out, err := runWithMockEnvoy(t, NewTroubleshootProxy, map[string]string{"/config_dump": mockEnvoyDump("", "")})
+	if err == nil || !strings.Contains(err.Error(), "Missing -upstream-envoy-id") || !strings.Contains(out, "no leaf certificate") {
+		t.Errorf("got %v and:\n%s", err, out)
+	}
+}
+
+func TestProxyNotesOtherProtocols(t *testing.T) {
+	for _, c := range []struct {
+		listener                         string
+		connections, malformed, requests int
+		want                             string
+	}{
+		{"upstream.db", 2, 1, 1, "something other than HTTP to upstream.db"},
+		{"public_listener", 2, 1, 1, "something other than HTTP to public_listener"},
+		{"upstream.db", 2, 0, 0, "connected to upstream.db, but none has sent an HTTP request"},
+		{"public_listener", 2, 0, 0, ""},
+		{"upstream.db", 2, 0, 1, ""},
+		{"upstream.db", 0, 0, 0, ""},
+	} {
+		stats := fmt.Sprintf(`{"stats":[{"name":"http.%s.downstream_cx_total","value":%d},{"name":"http.%[1]s.downstream_cx_protocol_error","value":%[3]d},`+
+			`{"name":"http.%[1]s.downstream_rq_total","value":%[4]d}]}`, c.listener, c.connections, c.malformed, c.requests)
+		out, err := runWithMockEnvoy(t, NewTroubleshootProxy, map[string]string{"/config_dump": mockEnvoyDump("", ""), "/stats": stats}, "-upstream-envoy-id=db")
+		if err != nil || !strings.Contains(out, c.want) || strings.Contains(out, "protocol") != (c.want != "") {
+			t.Errorf("%+v: got %v and:\n%s", c, err, out)
+		}
+	}
+}
+
+func TestProxyFollowsPartialFailover(t *testing.T) {
+	cluster := func(name string) string {
+		return `{"cluster":{"name":"` + name + `","transport_socket":{"typed_config":{"common_tls_context":{"validation_context":` +
+			`{"match_typed_subject_alt_names":[{"matcher":{"exact":"spiffe://x.consul/ns/default/dc/dc1/svc/` + name + `"}}]}}}}}},`
+	}
+	dump := mockEnvoyDump(mockEnvoyListener("db", `{"cluster":"all"}`),
+		cluster("db")+cluster("spare")+cluster("last")+`{"cluster":{"name":"all","cluster_type":{"typed_config":{"clusters":["db","spare","last"]}}}}`)
+	const down = `{"health_status":{"eds_health_status":"UNHEALTHY"}}`
+	for healthy, spills := range map[int]bool{1: true, 2: true, 3: false} {
+		clusters := `{"cluster_statuses":[{"name":"db","host_statuses":[` + strings.Repeat("{},", healthy) + down + `]},` +
+			`{"name":"spare","host_statuses":[{},` + down + `]},{"name":"last","host_statuses":[{}]}]}`
+		out, err := runWithMockEnvoy(t, NewTroubleshootProxy, map[string]string{"/config_dump": dump, "/clusters": clusters}, "-upstream-envoy-id=db")
+		if err != nil || strings.Contains(out, "some calls to target 1") != spills || strings.Contains(out, "web to call spare") != spills ||
+			!strings.Contains(out, "web to call db") || strings.Contains(out, "last") {
+			t.Errorf("%d healthy endpoints and one other: got %v and:\n%s", healthy, err, out)
+		}
 	}
 }
