@@ -14,6 +14,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 
 	"lictor/gossip/validate"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
 )
@@ -70,6 +71,9 @@ type admission struct {
 	conflictLog *ratelimit.Throttle
 	// moved signals that other members list this agent at another address.
 	moved chan struct{}
+	// duplicates receives an address at which another agent may have this agent's name.
+	duplicates chan netip.AddrPort
+	problems   *problem.Tracker
 	// hasClone reports whether another agent with this agent's name responds at addr. It is set before serf starts. Nil disables
 	// the check.
 	hasClone func(addr netip.AddrPort) (bool, error)
@@ -101,7 +105,7 @@ func newAdmission(cfg *Config, log *slog.Logger) *admission {
 	a := &admission{
 		addressing: addresses, rpcPort: uint16(cfg.Tags.Ports.Server),
 		kind: cfg.Kind, name: cfg.memberName(), transport: cfg.Transport, log: log, tags: cfg.Tags,
-		moved: make(chan struct{}, 1), refusesDatacenter: cfg.RefusesDatacenter,
+		moved: make(chan struct{}, 1), duplicates: make(chan netip.AddrPort, 1), problems: cfg.Problems, refusesDatacenter: cfg.RefusesDatacenter,
 		alive: map[string]peer{}, nameByID: map[string]string{}, conflictLog: ratelimit.NewThrottle(conflictLogInterval),
 		members:  map[string]Member{},
 		failed:   failedServers{byName: map[string]peer{}},
@@ -152,6 +156,13 @@ func (a *admission) observe(e Event) {
 	}
 }
 
+// advertised returns this agent's address. Unlike Pool.Addr, it does not wait for a starting pool.
+func (a *admission) advertised() string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.self.addr.String()
+}
+
 // hasLiveMember reports whether a live member has a node ID.
 func (a *admission) hasLiveMember(id string) bool {
 	a.mu.Lock()
@@ -168,6 +179,7 @@ func (a *admission) NotifyMerge(nodes []*memberlist.Node) error {
 	}
 	self, clone, err := a.checkMerge(nodes)
 	if err != nil {
+		a.problems.Refuse(problem.GossipRefused, "", err)
 		return err
 	}
 	if clone.addr.IsValid() && a.hasClone != nil {
@@ -258,6 +270,9 @@ func (a *admission) admit(n *memberlist.Node) (peer, error) {
 	claim := peerOf(netip.AddrPortFrom(addrOf(n.Addr), n.Port), tags)
 	if !claim.addr.Addr().IsValid() {
 		return claim, fmt.Errorf("member %q has an invalid address length of %d bytes", n.Name, len(n.Addr))
+	}
+	if n.Name == a.name && a.self.addr.IsValid() && claim.addr != a.self.addr {
+		a.suspectDuplicate(claim.addr)
 	}
 	// The remaining checks skip this agent, and members that are neither Consul nor Lictor agents.
 	if !recognized || n.Name == a.name {

@@ -2,9 +2,11 @@ package gossip
 
 import (
 	"net"
+	"net/netip"
 	"sync/atomic"
 
 	"github.com/hashicorp/memberlist"
+	"github.com/tinylib/msgp/msgp"
 
 	"lictor/gossip/broadcast"
 	"lictor/gossip/validate"
@@ -56,6 +58,13 @@ type serfDelegate struct {
 
 // NotifyMsg implements memberlist.Delegate.
 func (d serfDelegate) NotifyMsg(msg []byte) {
+	if len(msg) > 0 && msg[0] == duplicateNoticeType {
+		text, _, _ := msgp.ReadStringBytes(msg[1:]) // "" on error
+		if addr, err := netip.ParseAddrPort(text); err == nil {
+			d.pool.admission.suspectDuplicate(addr)
+		}
+		return
+	}
 	if len(msg) == 0 || (msg[0] != leaveIntentType && msg[0] != joinIntentType) {
 		d.Delegate.NotifyMsg(msg)
 		return

@@ -21,7 +21,7 @@ func TestMemberAdvertisesReconnectTimeout(t *testing.T) {
 
 func TestLogsAreRateLimited(t *testing.T) {
 	var out lockedBuffer
-	l := newLogBridge(slog.New(slog.NewTextHandler(&out, nil)))
+	l := newLogBridge(slog.New(slog.NewTextHandler(&out, nil)), func(string) []any { return nil })
 	for i := range 10_000 {
 		l.Printf("[ERR] memberlist: malformed packet %d", i)
 		l.Printf("[ERR] memberlist: the same again")

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"lictor/gossip/broadcast"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 )
 
@@ -114,6 +115,8 @@ type Config struct {
 
 	// Logger receives the logs of the pool, serf and memberlist. Nil discards them.
 	Logger *slog.Logger
+	// Problems receives refusals, failing probes and duplicates of this agent. It may be nil.
+	Problems *problem.Tracker
 	// Network opens the pool's sockets. Nil means Sockets().
 	Network Network
 }

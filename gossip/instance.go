@@ -27,6 +27,7 @@ type instance struct {
 	hasPrevious bool           // there are members to rejoin
 	rejoining   ctxmutex.Mutex // held during Rejoin; guards announced
 	announced   bool
+	rejoinErr   atomic.Pointer[error] // see Pool.RejoinError
 
 	joinedDuringLeave atomic.Bool // serf has then broadcast a join intent that is newer than the leave intent
 }
@@ -95,6 +96,9 @@ func (in *instance) startTasks(p *Pool) {
 	in.tasks.Go(func() { p.announceAddress(ctx, in.serf) })
 	in.tasks.Go(func() { p.repairStaleLeaves(ctx, in.serf) })
 	in.tasks.Go(func() { p.runPendingLeaves(in) })
+	if p.cfg.Kind == LAN {
+		in.tasks.Go(func() { p.watchDuplicates(in) })
+	}
 	if p.cfg.Gateways != nil {
 		in.tasks.Go(func() { p.watchGateways(in) })
 	}

@@ -24,6 +24,8 @@ const (
 // logBridge converts log lines such as "[WARN] serf: text" to slog records.
 type logBridge struct {
 	logger *slog.Logger
+	// observe gets each line above debug level, even if it is not logged, and returns attributes for it.
+	observe func(text string) []any
 
 	// mu guards the fields below.
 	mu         sync.Mutex
@@ -32,13 +34,18 @@ type logBridge struct {
 	lastLogged map[string]time.Time // by message text
 }
 
-func newLogBridge(logger *slog.Logger) *log.Logger {
-	return log.New(&logBridge{logger: logger, limit: rate.NewLimiter(warningsPerSecond, warningBurst), lastLogged: map[string]time.Time{}}, "", 0)
+func newLogBridge(logger *slog.Logger, observe func(string) []any) *log.Logger {
+	b := &logBridge{logger: logger, observe: observe, limit: rate.NewLimiter(warningsPerSecond, warningBurst), lastLogged: map[string]time.Time{}}
+	return log.New(b, "", 0)
 }
 
 // Write logs one line.
 func (b *logBridge) Write(line []byte) (int, error) {
 	level, text := splitLevel(line)
+	var attrs []any
+	if level > slog.LevelDebug {
+		attrs = b.observe(string(text))
+	}
 	if !b.logger.Enabled(context.Background(), level) {
 		return len(line), nil
 	}
@@ -53,7 +60,7 @@ func (b *logBridge) Write(line []byte) (int, error) {
 	if suppressed > 0 {
 		b.logger.Warn("suppressed gossip log messages", "messages", suppressed)
 	}
-	b.logger.Log(context.Background(), level, string(text))
+	b.logger.Log(context.Background(), level, string(text), attrs...)
 	return len(line), nil
 }
 

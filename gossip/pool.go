@@ -31,6 +31,7 @@ type Pool struct {
 	log           *slog.Logger
 	keys          *keyStore
 	admission     *admission
+	problems      *problemReporter
 	table         *membertable.Table
 	broadcasts    *broadcast.Manager
 	servers       serverCache
@@ -100,6 +101,7 @@ func New(cfg Config) (*Pool, error) {
 		syncs: make(chan struct{}, 1), table: membertable.New(traitsOf), serfEvents: make(chan serf.Event, serfBacklog),
 		pendingLeaves: pendingLeaves{added: make(chan struct{}, 1), delay: pendingLeaveRounds * cfg.Tuning.GossipInterval, byName: map[string]*pendingLeave{}},
 	}
+	p.problems = newProblemReporter(&cfg, p.admission)
 	p.broadcasts = broadcast.NewManager(broadcast.Config{
 		Self:             cfg.memberName(),
 		Members:          p.table,
@@ -176,6 +178,7 @@ func (p *Pool) observe(e Event) {
 		p.departures.observe(e)
 	}
 	p.leaves.observe(e)
+	p.problems.observeEvent(e)
 	p.pendingLeaves.observe(e)
 	if e.Member.Meta.Server && !p.cfg.Tags.Server {
 		p.rejoinList.history.observe(p.admission.clusterServers())

@@ -210,12 +210,21 @@ func (p *Pool) Rejoin() (done bool) {
 		return true
 	}
 	defer in.rejoining.Unlock()
+	in.rejoinErr.Store(new(error))
 	missing := p.missingAddresses() // excludes failed members, which serf retries, and left ones
 	var attempts sync.WaitGroup     // in parallel, because a silent member takes up to the TCP timeout
 	p.rejoinSome(in, &attempts, missing)
 	in.announced = in.announced || (in.ctx.Err() == nil && p.announceJoin(in.ctx, in.serf))
 	attempts.Wait()
 	return in.ctx.Err() != nil || (len(missing) == 0 && in.announced)
+}
+
+// RejoinError returns the error of one member that the last Rejoin failed to join, or nil.
+func (p *Pool) RejoinError() error {
+	if err := p.instance.Load().rejoinErr.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // rejoinSome starts to join a sample of the members, whose addresses are given by name.
@@ -227,6 +236,7 @@ func (p *Pool) rejoinSome(in *instance, attempts *sync.WaitGroup, members map[st
 		}
 		attempts.Go(func() {
 			if _, err := in.serf.Memberlist().Join([]string{name + "/" + addr}); err != nil {
+				in.rejoinErr.Store(&err)
 				p.log.Debug("failed to rejoin previously known member", "member", name, "address", addr, "error", err)
 			}
 		})

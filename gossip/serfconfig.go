@@ -39,7 +39,7 @@ func (p *Pool) serfConfig(transport *netTransport) *serf.Config {
 	c := serf.DefaultConfig()
 	c.NodeName = p.cfg.memberName()
 	c.Tags = p.cfg.Tags.Encode()
-	c.Logger = newLogBridge(p.log)
+	c.Logger = newLogBridge(p.log, p.problems.observeLine)
 	c.ReconnectTimeoutOverride = p.admission
 	c.SnapshotPath = p.cfg.snapshotPath()
 	c.RejoinAfterLeave = p.cfg.RejoinAfterLeave
