@@ -32,7 +32,7 @@ func (a *Agent) openGateways() error {
 	}
 	g := &gatewayDialer{agent: a}
 	g.chooser = wanroute.New(wanroute.Config{Context: a.ctx, Connect: g.connect, InUse: g.serves})
-	g.primary = &join.Primary{Datacenter: a.Cfg.Federate.Primary, Interval: a.Cfg.Federate.GatewaysInterval, Log: a.Log, Tick: a.tick}
+	g.primary = &join.Primary{Datacenter: a.Cfg.Federate.Primary, Interval: a.Cfg.Federate.GatewaysInterval, Log: a.Log, Problems: a.Problems, Tick: a.tick}
 	if a.Cfg.Primary() != "" {
 		g.primary.Configured = a.Cfg.Federate.Gateways
 	}

@@ -23,7 +23,7 @@ func (a *Agent) startJoinLoops() {
 
 func (a *Agent) startJoinLoop(handoff []string, c join.Config) *join.Loop {
 	c.Server, c.Router, c.Log, c.Leaving = a.IsServer(), a.route, a.Log, a.pools.leaving.Load
-	c.Tick = a.tick
+	c.Tick, c.Problems = a.tick, a.Problems
 	c.Started = func(err error) {
 		if err != nil {
 			a.fail(err)

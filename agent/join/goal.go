@@ -29,7 +29,7 @@ type LANGoal struct {
 }
 
 func (g LANGoal) Unmet() string {
-	if _, servers := g.Pool.Live(); servers == 0 && !g.isSingleServer() {
+	if g.isAlone() {
 		return "no other server is alive"
 	}
 	if g.Raft != nil {
@@ -38,6 +38,11 @@ func (g LANGoal) Unmet() string {
 		}
 	}
 	return ""
+}
+
+func (g LANGoal) isAlone() bool {
+	_, servers := g.Pool.Live()
+	return servers == 0 && !g.isSingleServer()
 }
 
 func (g LANGoal) isSingleServer() bool {

@@ -13,6 +13,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/gossip"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 )
 
@@ -29,6 +30,7 @@ type Primary struct {
 	Configured []string      // primary_gateways
 	Interval   time.Duration // between attempts; the first retries are faster
 	Log        *slog.Logger
+	Problems   *problem.Tracker
 	Tick       retry.Tick
 
 	discoverer Discoverer
@@ -62,10 +64,13 @@ func (p *Primary) Failure() string {
 	return p.failure
 }
 
-func (p *Primary) setFailure(text string) {
+func (p *Primary) setFailure(err error) {
+	p.Problems.Report(problem.WANJoinFailed, "primary_gateways", err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.failure = text
+	if p.failure = ""; err != nil {
+		p.failure = err.Error()
+	}
 }
 
 // Run joins whenever wanted is true and the goal's pool has no live server of the primary, until ctx ends. As with retry_join_wan,
@@ -102,28 +107,29 @@ func (p *Primary) Run(ctx context.Context, goal *WANGoal, wanted func() bool) {
 func (p *Primary) rejoin(ctx context.Context, needed func() bool, join func() error) {
 	log := p.Log.With("primary_datacenter", p.Datacenter)
 	log.Info("joining the primary datacenter through its mesh gateways")
-	defer p.setFailure("")
+	defer p.setFailure(nil)
 	attempts := retry.Backoff{Min: minBackoff, Max: max(p.Interval, minBackoff), Jitter: true}
 	warnings := retry.Backoff{Min: 10 * time.Second, Max: primaryWarnInterval}
 	var attemptDue, warningDue time.Time
+	var warned slog.Attr
 	for ; ctx.Err() == nil && needed(); retry.Wait(ctx, nil, checkInterval/2) {
 		if time.Now().Before(attemptDue) {
 			continue
 		}
 		err := p.attempt(ctx, join)
 		if err == nil && !needed() {
-			log.Info("joined the primary datacenter through its mesh gateways")
+			log.Info("joined the primary datacenter through its mesh gateways", warned)
 			return
 		}
 		if err == nil {
 			err = errors.New("the primary responded, but WAN gossip lists none of its servers as alive")
 		}
-		p.setFailure(err.Error())
+		p.setFailure(err)
 		attemptDue = time.Now().Add(attempts.Next())
 		if ctx.Err() == nil && !time.Now().Before(warningDue) {
-			warningDue = time.Now().Add(warnings.Next())
+			warningDue, warned = time.Now().Add(warnings.Next()), slog.String(problem.Attribute, string(problem.WANJoinFailed))
 			log.Warn("waiting for the primary datacenter: check primary_gateways, and that its mesh gateways run with -expose-servers",
-				"primary_gateways", p.Gateways(), "error", err)
+				"primary_gateways", p.Gateways(), warned, "error", err)
 		}
 	}
 }
