@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -14,6 +15,7 @@ import (
 	"lictor/agent/router"
 	"lictor/gossip"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/raftstore"
@@ -31,6 +33,11 @@ type bootstrapper struct {
 	route       *router.Router
 	promise     promise
 	allKnownAt  time.Time // when all expected servers were first known
+
+	problems      *problem.Tracker
+	awaitsRestore func() bool
+	known         int       // servers at the last attempt
+	knownAt       time.Time // when that number last changed
 }
 
 // expect returns the number of servers that form the cluster, or 0 if this server only joins one.
@@ -47,6 +54,7 @@ var InviteMethod = rpc.Method[[]string, string]{Name: "Servers.Invite", AnyServe
 const (
 	promiseTTL    = 10 * time.Second // lifetime of a promise
 	inviteTimeout = 2 * time.Second
+	serverWait    = 15 * time.Second // for each further server, before the wait is a problem
 	bootstrapPoll = 500 * time.Millisecond
 )
 
@@ -99,6 +107,8 @@ func (b *bootstrapper) run(ctx context.Context) {
 	if b.readReplica {
 		return
 	}
+	defer b.problems.Forget(problem.BootstrapFailed)
+	defer b.problems.Forget(problem.BootstrapWaiting)
 	logged := ""
 	for {
 		if has, err := b.node.HasState(); err != nil || has {
@@ -108,14 +118,38 @@ func (b *bootstrapper) run(ctx context.Context) {
 			return
 		}
 		changed := b.route.Servers.Changed()
-		if reason := b.bootstrap(ctx); reason != "" && reason != logged {
-			b.log.Warn("cannot bootstrap the cluster yet", "reason", reason)
+		reason := b.bootstrap(ctx)
+		if reason != "" && reason != logged {
+			b.log.Warn("cannot bootstrap the cluster yet", "reason", reason, problem.Attribute, string(problem.BootstrapFailed))
 			logged = reason
 		}
+		if reason == "" {
+			b.problems.Forget(problem.BootstrapFailed)
+		} else {
+			b.problems.Report(problem.BootstrapFailed, "", errors.New(reason))
+		}
+		b.problems.Report(problem.BootstrapWaiting, "", b.missingServers())
 		if !retry.Wait(ctx, changed, bootstrapPoll/2+rand.N(bootstrapPoll)) {
 			return
 		}
 	}
+}
+
+// missingServers returns an error if this server has been waiting for too long for other servers, or for a leader to add it.
+func (b *bootstrapper) missingServers() error {
+	known, expect := len(bootstrapServers(b.lan)), b.expect()
+	if known != b.known {
+		b.known, b.knownAt = known, time.Now()
+	}
+	switch {
+	case known == 0 || time.Since(b.knownAt) < serverWait:
+		return nil
+	case known < expect:
+		return fmt.Errorf("bootstrap_expect is %d, but the number of live servers is %d", expect, known)
+	case expect == 0 && !b.awaitsRestore(): // a cutover sets the number later
+		return errors.New("bootstrap_expect is not set, and no leader has added this server to its cluster")
+	}
+	return nil
 }
 
 // bootstrap bootstraps Raft if all expected servers are known and agree. It returns a failure reason to log, or "".
