@@ -12,6 +12,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/gossip"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 )
 
@@ -62,7 +63,8 @@ type addressMonitor struct {
 	assigned map[netip.Addr]bool // watched addresses that the host has had, which excludes NAT addresses
 	fallback bool                // loopback is advertised by default, and the host has had no other address
 	logged   time.Time
-	problem  atomic.Pointer[error]
+	problem  atomic.Pointer[error] // for readiness, which must not depend on the tracker
+	tracker  *problem.Tracker
 }
 
 func newAddressMonitor(log *slog.Logger, e *config.Endpoints, fallback bool, members func() []gossip.Member) *addressMonitor {
@@ -73,6 +75,7 @@ func newAddressMonitor(log *slog.Logger, e *config.Endpoints, fallback bool, mem
 // startAddressMonitor polls the host's addresses until the agent stops.
 func (a *Agent) startAddressMonitor() error {
 	a.address = newAddressMonitor(a.Log, &a.Cfg.Network.Endpoints, a.detection.Loopback, a.pools.lan.Members)
+	a.address.tracker = a.Problems
 	if a.transport.network != gossip.Sockets() {
 		return nil // the agent does not use the host's addresses
 	}
@@ -116,12 +119,13 @@ func (m *addressMonitor) observe(host []netip.Addr) {
 	before, now := m.err(), m.check(host)
 	switch {
 	case now != nil && (before == nil || time.Since(m.logged) >= addressLogInterval):
-		m.log.Error("other agents cannot reach this agent", "error", now)
+		m.log.Error("other agents cannot reach this agent", "error", now, problem.Attribute, string(problem.AddressUnusable))
 		m.logged = time.Now()
 	case now == nil && before != nil:
-		m.log.Info("the advertise address is usable again", "address", m.watched[0])
+		m.log.Info("the advertise address is usable again", "address", m.watched[0], problem.Attribute, string(problem.AddressUnusable))
 	}
 	m.problem.Store(&now)
+	m.tracker.Report(problem.AddressUnusable, "", now)
 }
 
 func (m *addressMonitor) check(host []netip.Addr) error {

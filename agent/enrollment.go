@@ -112,7 +112,7 @@ func (e *env) founding() *enrollment.Founding {
 
 func (a *enrolledSource) install() (err error) {
 	a.renewer, err = enroll.NewRenewer(a.enrolled, enroll.RenewerConfig{Certs: a.transport.certs, Tokens: a.Tokens, Metrics: a.Metrics,
-		Log: a.Log.With("module", "agent.enrollment")})
+		Log: a.Log.With("module", "agent.enrollment"), Problems: a.Problems})
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"lictor/agent/token"
 	"lictor/gossip"
 	"lictor/internal/enrollment"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/state"
 )
 
@@ -38,8 +39,9 @@ func (r *Renewer) maintain() {
 // report logs an error unless the last attempt has failed too, and reports whether there is one.
 func (r *Renewer) report(message string, err error) bool {
 	if err != nil && !r.problems[message] {
-		r.cfg.Log.Error(message, "error", err)
+		r.cfg.Log.Error(message, "error", err, problem.Attribute, string(problem.CredentialUpdateFailed))
 	}
+	r.cfg.Problems.Report(problem.CredentialUpdateFailed, message, err)
 	r.problems[message] = err != nil
 	return err != nil
 }

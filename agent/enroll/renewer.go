@@ -13,6 +13,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/enrollment"
 	"lictor/internal/foundation/abandon"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
@@ -33,10 +34,11 @@ const (
 
 // RenewerConfig holds the parts of an agent that use its credentials.
 type RenewerConfig struct {
-	Certs   *tlsconfig.Store
-	Tokens  *token.Store
-	Metrics *telemetry.Registry
-	Log     *slog.Logger
+	Certs    *tlsconfig.Store
+	Tokens   *token.Store
+	Metrics  *telemetry.Registry
+	Log      *slog.Logger
+	Problems *problem.Tracker
 }
 
 // Cluster is a running agent's connection to its servers.
@@ -158,6 +160,7 @@ func (r *Renewer) requestLoop(ctx context.Context) {
 		}
 		r.requested = time.Now()
 		err := r.renew(ctx)
+		code := r.reportRenewal(err)
 		if ctx.Err() != nil || (err == nil && r.cluster.Connected()) {
 			backoff.Reset()
 			r.confirmIfDue(ctx)
@@ -167,10 +170,21 @@ func (r *Renewer) requestLoop(ctx context.Context) {
 		if err != nil {
 			r.wanted.Store(true)
 			r.cfg.Log.Warn("failed to renew the agent's credentials; keeping the current ones", "error", err,
-				"not_after", r.notAfter.Load().Format(time.RFC3339), "retry_in", delay.Round(time.Second))
+				"not_after", r.notAfter.Load().Format(time.RFC3339), "retry_in", delay.Round(time.Second), problem.Attribute, string(code))
 		}
 		retry.Wait(ctx, r.wake, delay)
 	}
+}
+
+// reportRenewal reports the result of a renewal, and returns the code of a failure.
+func (r *Renewer) reportRenewal(err error) problem.Code {
+	code, other := problem.CredentialRequestFailed, problem.EnrollmentRefused
+	if isRefusal(err) {
+		code, other = other, code
+	}
+	r.cfg.Problems.Forget(other)
+	r.cfg.Problems.Report(code, "enrollment", err)
+	return code
 }
 
 // jitter returns a random delay that grows with the pool.
