@@ -8,6 +8,7 @@ import { pageLoaders } from '../pages';
 import { ClusterStatus } from './ClusterStatus';
 import { ErrorBoundary } from './ErrorBoundary';
 import { pageKey } from './pageKey';
+import { Problems } from './Problems';
 import { route } from './router';
 import { sections, type SectionName } from './sections';
 import { Sidebar } from './Sidebar';
@@ -25,6 +26,7 @@ export function App() {
       <Sidebar datacenters={datacenters} />
       <main id="main" tabIndex={-1}>
         <WarningHost />
+        {section === 'overview' && <Problems />}
         <ClusterStatus key={dc} datacenters={datacenters}>
           <ErrorBoundary>
             {/* The key discards page state when the datacenter or the user changes. */}
