@@ -1,5 +1,42 @@
 package problem
 
+// The problems of the HTTPS and gRPC listeners. Whoever reaches a port can cause a refusal, so none needs action.
+const (
+	HTTPSRefused            Code = "https_refused"
+	GRPCListenFailed        Code = "grpc_listen_failed"
+	GRPCRefused             Code = "grpc_refused"
+	GRPCCertificateRejected Code = "grpc_certificate_rejected"
+	ConnectionLimit         Code = "connection_limit"
+	DataplaneDisabled       Code = "dataplane_disabled"
+	XDSRefused              Code = "xds_refused"
+	PeeringRefused          Code = "peering_refused"
+)
+
 func listenerKinds() []Kind {
-	return []Kind{}
+	return []Kind{
+		{Code: HTTPSRefused, Causes: []Code{CertificateInvalid},
+			Summary: "a client's TLS handshake on the HTTPS port failed",
+			Advice:  "The client must use https:// and trust this agent's CA. With verify_incoming, it also needs a certificate from that CA."},
+		{Code: GRPCListenFailed, After: AtOnce, Expires: Never, OwnLog: LogsFailures,
+			Summary: "cannot open a gRPC port",
+			Advice:  "Choose another port, or -1 if no proxy or peer needs it, and restart the agent."},
+		{Code: GRPCRefused, Causes: []Code{CertificateInvalid},
+			Summary: "a gRPC client's TLS settings do not match the port",
+			Advice:  "Use ports.grpc_tls with TLS, and ports.grpc without. With verify_incoming, the client needs a certificate from this agent's CA."},
+		{Code: GRPCCertificateRejected, Causes: []Code{CertificateInvalid}, OwnLog: LogsFailures,
+			Summary: "a gRPC client rejected this agent's certificate",
+			Advice:  "Restart the proxy with the current CA, and check that the certificate has the name that the proxy expects."},
+		{Code: ConnectionLimit, OwnLog: LogsFailures,
+			Summary: "refused a client that has too many connections",
+			Advice:  "Look for a program that leaks connections. If the address is a load balancer or runs many proxies, raise the limit."},
+		{Code: DataplaneDisabled, OwnLog: LogsFailures,
+			Summary: "refused a call from consul-dataplane or consul-k8s",
+			Advice:  "Point it at the servers, and set connect.enable_dataplane = true on them."},
+		{Code: XDSRefused, OwnLog: LogsFailures,
+			Summary: "refused a proxy's xDS stream",
+			Advice:  "Start the proxy with a supported Envoy, and with a token that has service:write on its service."},
+		{Code: PeeringRefused, OwnLog: LogsFailures,
+			Summary: "refused a connection from a cluster peer",
+			Advice:  "Generate a new peering token, and establish the peering with it on the peer."},
+	}
 }
