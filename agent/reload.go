@@ -76,11 +76,13 @@ func (a *Agent) applyReload(ctx context.Context) (needRestart []string, err erro
 	}
 	before := a.transport.tlsRequirements()
 	if err := a.transport.certs.Install(certs); err != nil {
+		a.transport.reloadErr.Store(&err)
 		a.restoreAuditSinks()
 		return nil, fmt.Errorf("certificates: %w", err)
 	}
 	a.enforceTLS(before)
 	a.keyring.SetKeys(keys)
+	a.transport.reloadErr.Store(new(error))
 	a.transport.logCertProblems()
 	a.Tokens.Configure(&fresh.ACL.Tokens) // before the services, which may need the new tokens
 	if err := a.local.Reload(definitionsOf(fresh), localSettings(fresh)); err != nil {
