@@ -19,7 +19,7 @@ func (a *Agent) servesDataplane() bool { return a.server != nil && a.Cfg.Mesh.Co
 // registerDataplane adds the methods of consul-dataplane to the gRPC servers.
 func (a *Agent) registerDataplane(servers ...*grpcserver.Server) {
 	if !a.servesDataplane() {
-		dataplane.RegisterDisabled(a.Log.With(logging.Module, "agent.dataplane"), servers...)
+		dataplane.RegisterDisabled(a.Log.With(logging.Module, "agent.dataplane"), a.Problems, servers...)
 		return
 	}
 	auth := dataplane.Authenticator{ACLsEnabled: a.Cfg.ACL.Enabled, Resolve: a.acls.resolveLocal}

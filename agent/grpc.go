@@ -12,6 +12,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/foundation/telemetry"
@@ -45,7 +46,8 @@ func (a *Agent) openGRPCPort(key string, number int, addresses []config.Listen) 
 	for _, address := range addresses {
 		l, err := a.listenGRPC(address)
 		if err != nil {
-			a.Log.Warn("failed to open gRPC listener; proxies and peers cannot connect to it", "error", portError(key, err))
+			a.Log.Warn("failed to open gRPC listener; proxies and peers cannot connect to it", "error", portError(key, err), problem.Attribute, problem.GRPCListenFailed)
+			a.Problems.Report(problem.GRPCListenFailed, address.Address, portError(key, err))
 			continue
 		}
 		a.onStop(func() error { l.Close(); return nil }) // in case startup fails before it is served
@@ -71,7 +73,7 @@ func (a *Agent) listenGRPC(l config.Listen) (net.Listener, error) {
 // startGRPC registers the gRPC services and serves the open listeners.
 func (a *Agent) startGRPC() error {
 	c := grpcserver.Config{KeepaliveInterval: a.Cfg.Raft.Performance.KeepaliveInterval, KeepaliveTimeout: a.Cfg.Raft.Performance.KeepaliveTimeout,
-		Log: a.Log.With(logging.Module, "agent.grpc"), TrackConnections: a.servesDataplane()}
+		Log: a.Log.With(logging.Module, "agent.grpc"), Problems: a.Problems, TrackConnections: a.servesDataplane()}
 	plain := grpcserver.New(c)
 	if a.server != nil {
 		c.Handoff = a.server.PeeringHandoff()
@@ -82,40 +84,49 @@ func (a *Agent) startGRPC() error {
 		}
 	}
 	c.TLS = a.transport.certs.Incoming(tlsconfig.GRPC)
-	c.CertificateRejected = reportRejectedCertificate(c.Log, a.Metrics.Counter("xds.server.certificateRejected"))
+	c.CertificateRejected = reportRejectedCertificate(c.Log, a.Problems, a.Metrics.Counter("xds.server.certificateRejected"))
 	secure := grpcserver.New(c)
 
 	ads := a.newXDS()
 	ads.Register(plain)
 	ads.Register(secure)
 	a.registerDataplane(plain, secure)
-	refused := logRefusedGRPC(c.Log)
+	refused := logRefusedGRPC(c.Log, a.Problems)
 	a.serveGRPC(plain, a.grpc.plain, refused)
 	a.serveGRPC(secure, a.grpc.secure, refused)
 	return nil
 }
 
 // reportRejectedCertificate returns a function that counts a client's rejection, and logs at most one a minute.
-func reportRejectedCertificate(log *slog.Logger, rejections *telemetry.Counter) func(net.Addr, error) {
+func reportRejectedCertificate(log *slog.Logger, problems *problem.Tracker, rejections *telemetry.Counter) func(net.Addr, error) {
 	warnings := ratelimit.NewThrottle(time.Minute)
 	return func(client net.Addr, err error) {
 		rejections.Inc()
+		problems.Refuse(problem.GRPCCertificateRejected, socket.HostOf(client), err)
 		if warnings.Allow("") {
-			log.Warn("a gRPC client rejected this agent's certificate: if it is Envoy, restart it with the current CA", "from", client, "error", err)
+			log.Warn("a gRPC client rejected this agent's certificate: if it is Envoy, restart it with the current CA", "from", client, "error", err,
+				problem.Attribute, problem.GRPCCertificateRejected)
 		}
 	}
 }
 
 // logRefusedGRPC returns a function that logs a refused connection, at most once a minute for each address.
-func logRefusedGRPC(log *slog.Logger) func(host string, atLimit bool) {
+func logRefusedGRPC(log *slog.Logger, problems *problem.Tracker) func(host string, atLimit bool) {
 	warnings := ratelimit.NewThrottle(time.Minute)
 	return func(host string, atLimit bool) {
+		cause := "file descriptors are low (ulimit -n)"
+		if atLimit {
+			cause = "it has reached limits.grpc_max_conns_per_client"
+		}
+		problems.Refuse(problem.ConnectionLimit, host, errors.New(cause))
 		switch {
 		case !warnings.Allow(host):
 		case atLimit:
-			log.Warn("refused a gRPC connection because its address has too many: raise limits.grpc_max_conns_per_client if it runs more proxies", "from", host)
+			log.Warn("refused a gRPC connection because its address has too many: raise limits.grpc_max_conns_per_client if it runs more proxies", "from", host,
+				problem.Attribute, problem.ConnectionLimit)
 		default:
-			log.Warn("refused a gRPC connection because file descriptors are low and its address holds many: check for a leak, or raise ulimit -n", "from", host)
+			log.Warn("refused a gRPC connection because file descriptors are low and its address holds many: check for a leak, or raise ulimit -n", "from", host,
+				problem.Attribute, problem.ConnectionLimit)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (a *Agent) startHTTP() error {
 		ReadTimeout: h.ReadTimeout, WriteTimeout: h.WriteTimeout, IdleTimeout: h.IdleTimeout,
 		ErrorLog: logging.Standard(a.Log.With(logging.Module, "agent.http"), slog.LevelDebug),
 	}
-	a.conns = listener.NewConnLimiter(a.Cfg.Limits.HTTPMaxConns, a.Log.With(logging.Module, "agent.http"))
+	a.conns = listener.NewConnLimiter(a.Cfg.Limits.HTTPMaxConns, a.Log.With(logging.Module, "agent.http"), a.Problems)
 	server.ConnState, server.ConnContext = a.conns.ConnState, a.conns.ConnContext
 	server.TLSConfig = a.transport.certs.Incoming(tlsconfig.HTTPS) // enables HTTP/2
 	if len(a.Cfg.Network.Endpoints.HTTPS) > 0 && !a.transport.certs.HasCertificate(tlsconfig.HTTPS) && !a.Cfg.AutoCert() {

@@ -28,7 +28,7 @@ func TestRefusalIsLoggedOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		var plain, secure registeredStreams
-		RegisterDisabled(slog.New(slog.NewTextHandler(&log, nil)), &plain, &secure)
+		RegisterDisabled(slog.New(slog.NewTextHandler(&log, nil)), nil, &plain, &secure)
 		for minute := 1; minute <= 2; minute++ {
 			for _, method := range append(plain, secure...) {
 				if err := method.Handler(nil, refusedStream{}); status.Code(err) != codes.Unimplemented {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/foundation/linger"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/sys/socket"
 )
@@ -21,6 +22,7 @@ import (
 type ConnLimiter struct {
 	max      atomic.Int64 // 0 means no limit
 	log      *slog.Logger
+	problems *problem.Tracker
 	warnings *ratelimit.Throttle // by client address
 	closed   linger.Group
 
@@ -66,8 +68,10 @@ func (c *ConnLimiter) acquire(conn net.Conn) *connection {
 	tracked := &connection{limiter: c, host: hostOf(conn), descriptor: descriptorOf(conn), started: make(chan struct{})}
 	host, limit := tracked.host, int(c.max.Load())
 	if !c.add(conn, tracked, limit) {
+		c.problems.Refuse(problem.ConnectionLimit, host, fmt.Errorf("limits.http_max_conns_per_client is %d", limit))
 		if c.warnings.Allow(host) {
-			c.log.Warn("refused an HTTP connection because its address has too many: "+tooManyAdvice, "from", host, "limit", limit)
+			c.log.Warn("refused an HTTP connection because its address has too many: "+tooManyAdvice, "from", host, "limit", limit,
+				problem.Attribute, problem.ConnectionLimit)
 		}
 		return nil
 	}
@@ -122,8 +126,9 @@ func hostOf(conn net.Conn) string {
 }
 
 // NewConnLimiter allows n connections per client address. Zero means no limit.
-func NewConnLimiter(n int, log *slog.Logger) *ConnLimiter {
-	c := &ConnLimiter{log: log, warnings: ratelimit.NewThrottle(time.Minute), addresses: map[string]*address{}, conns: map[net.Conn]*connection{}}
+func NewConnLimiter(n int, log *slog.Logger, problems *problem.Tracker) *ConnLimiter {
+	c := &ConnLimiter{log: log, problems: problems, warnings: ratelimit.NewThrottle(time.Minute),
+		addresses: map[string]*address{}, conns: map[net.Conn]*connection{}}
 	c.SetLimit(n)
 	return c
 }

@@ -43,7 +43,7 @@ func TestConnectionsBeyondTheLimitLeaveDescriptorsToOthers(t *testing.T) {
 	}
 	plenty, scarce := leaving(2*limit), leaving(limit-1)
 
-	c := NewConnLimiter(limit, slog.New(slog.DiscardHandler))
+	c := NewConnLimiter(limit, slog.New(slog.DiscardHandler), nil)
 	for range limit - 1 {
 		open(t, c).begin(linger.Read).Finish()
 	}

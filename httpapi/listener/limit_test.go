@@ -59,7 +59,7 @@ func expectAdmission(t *testing.T, c *ConnLimiter, when, want string) {
 
 func TestOnlyBusyConnectionsCauseRefusals(t *testing.T) {
 	var log bytes.Buffer
-	c := NewConnLimiter(1, slog.New(slog.NewTextHandler(&log, nil)))
+	c := NewConnLimiter(1, slog.New(slog.NewTextHandler(&log, nil)), nil)
 	expectAdmission(t, c, "below the limit", keepAlive)
 	if log.Len() > 0 {
 		t.Errorf("below the limit: logged %s", &log)
@@ -81,7 +81,7 @@ func TestOnlyBusyConnectionsCauseRefusals(t *testing.T) {
 	if first.MustClose() || len(c.conns)+len(c.addresses) > 0 {
 		t.Errorf("MustClose = %t, and %v and %v are left", first.MustClose(), c.conns, c.addresses)
 	}
-	for _, message := range []string{"refused an HTTP connection", "limited an HTTP connection", "from=pipe limit=1\ntime"} {
+	for _, message := range []string{"refused an HTTP connection", "limited an HTTP connection", "from=pipe limit=1 problem=connection_limit\ntime"} {
 		if strings.Count(log.String(), message) != 1 {
 			t.Errorf("the log does not have %q once:\n%s", message, &log)
 		}
@@ -90,7 +90,7 @@ func TestOnlyBusyConnectionsCauseRefusals(t *testing.T) {
 
 func TestAddressHoldsAtMostTwiceTheLimit(t *testing.T) {
 	const limit = 3
-	c := NewConnLimiter(limit, slog.New(slog.DiscardHandler))
+	c := NewConnLimiter(limit, slog.New(slog.DiscardHandler), nil)
 	var conns []testConn
 	for i := range 2 * limit {
 		conns = append(conns, open(t, c))
@@ -110,7 +110,7 @@ func TestAddressHoldsAtMostTwiceTheLimit(t *testing.T) {
 }
 
 func TestChangedLimit(t *testing.T) {
-	c := NewConnLimiter(0, slog.New(slog.DiscardHandler))
+	c := NewConnLimiter(0, slog.New(slog.DiscardHandler), nil)
 	for range 5 {
 		open(t, c).begin(linger.Read).Finish()
 	}

@@ -49,7 +49,7 @@ func TestWriteFollowsClosedWrite(t *testing.T) {
 		"both closed, local": {Scope{Areas: 1, Local: true}, 2, time.Minute, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			limiter, start := NewConnLimiter(0, slog.New(slog.DiscardHandler)), time.Now()
+			limiter, start := NewConnLimiter(0, slog.New(slog.DiscardHandler), nil), time.Now()
 			first, closeFirst := beginOn(limiter, linger.Write, key)
 			defer time.AfterFunc(time.Minute, first.Finish).Stop()
 			if c.closed > 0 {
@@ -68,7 +68,7 @@ func TestWriteFollowsClosedWrite(t *testing.T) {
 
 func TestOvertakenUploadIsDroppedOnlyIfClosed(t *testing.T) {
 	for closed, want := range map[bool]error{false: nil, true: errDropped} {
-		limiter, key := NewConnLimiter(0, slog.New(slog.DiscardHandler)), Scope{Areas: 1, Key: "a"}
+		limiter, key := NewConnLimiter(0, slog.New(slog.DiscardHandler), nil), Scope{Areas: 1, Key: "a"}
 		first, closeFirst := beginOn(limiter, linger.Write, key)
 		if beginOn(limiter, linger.Write, key); closed {
 			closeFirst()
@@ -81,7 +81,7 @@ func TestOvertakenUploadIsDroppedOnlyIfClosed(t *testing.T) {
 
 func TestOnlyClosedWritesUseUpConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		limiter := NewConnLimiter(1, slog.New(slog.DiscardHandler))
+		limiter := NewConnLimiter(1, slog.New(slog.DiscardHandler), nil)
 		read, closeRead := beginOn(limiter, linger.Read, Scope{})
 		defer read.Finish()
 		if closeRead(); read.Err() != nil {
@@ -103,7 +103,7 @@ func TestOnlyClosedWritesUseUpConnections(t *testing.T) {
 func TestTransactionIsOrderedByItsKeys(t *testing.T) {
 	pending, put := Scope{Areas: 3, Pending: true}, Scope{Areas: 1, Key: "a"}
 	for key, want := range map[string]error{"a": errDropped, "b": nil} {
-		limiter := NewConnLimiter(0, slog.New(slog.DiscardHandler))
+		limiter := NewConnLimiter(0, slog.New(slog.DiscardHandler), nil)
 		txn, closeTxn := beginOn(limiter, linger.Write, pending)
 		beginOn(limiter, linger.Write, put)
 		closeTxn()
@@ -111,7 +111,7 @@ func TestTransactionIsOrderedByItsKeys(t *testing.T) {
 			t.Errorf("an overtaken transaction on %s did not get %v; reading it got %v", key, want, err)
 		}
 
-		limiter = NewConnLimiter(0, slog.New(slog.DiscardHandler))
+		limiter = NewConnLimiter(0, slog.New(slog.DiscardHandler), nil)
 		upload, closeUpload := beginOn(limiter, linger.Write, put)
 		txn, _ = beginOn(limiter, linger.Write, pending)
 		if err := Narrow(txn, 1, []string{key}); err != nil {

@@ -9,6 +9,9 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"lictor/internal/foundation/problem"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // tlsListener runs handshakes concurrently and with a timeout, so that a slow client cannot block Accept.
@@ -109,6 +112,9 @@ func (s *tlsListener) handshake(conn net.Conn) {
 	switch {
 	case err != nil:
 		s.log.Debug("TLS handshake failed, closing connection", "from", conn.RemoteAddr(), "error", err)
+		if refusal := tlsconfig.ExplainRefusal(err); refusal != nil {
+			s.limiter.problems.Refuse(problem.HTTPSRefused, hostOf(conn), refusal)
+		}
 		rejectPlaintext(err)
 	case !admitted:
 		tlsConn.SetWriteDeadline(time.Now().Add(time.Second))

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/sys/socket"
 )
 
@@ -40,6 +41,7 @@ type Config struct {
 	TrackConnections                    bool // see ConnectionOf
 	KeepaliveInterval, KeepaliveTimeout time.Duration
 	Log                                 *slog.Logger
+	Problems                            *problem.Tracker
 }
 
 // A Server is a gRPC server. Register services before calling Serve. Stop waits for all handlers.
@@ -72,7 +74,7 @@ func New(c Config) *Server {
 	}
 	if c.TLS != nil {
 		secure := &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: s.tlsConfig}
-		options = append(options, grpc.Creds(serverCredentials{credentials.NewTLS(secure), s.handshake(secure), c.Handoff, c.CertificateRejected}))
+		options = append(options, grpc.Creds(serverCredentials{credentials.NewTLS(secure), s.handshake(secure), c.Handoff, c.CertificateRejected, c.Problems}))
 	}
 	s.Server = grpc.NewServer(options...)
 	return s
@@ -80,7 +82,7 @@ func New(c Config) *Server {
 
 // Serve accepts connections until Stop, and then returns nil.
 func (s *Server) Serve(l net.Listener) error {
-	if err := s.Server.Serve(userTimeoutListener{l, s.config.KeepaliveTimeout, s.config.TrackConnections}); !errors.Is(err, grpc.ErrServerStopped) {
+	if err := s.Server.Serve(userTimeoutListener{l, &s.config}); !errors.Is(err, grpc.ErrServerStopped) {
 		return err
 	}
 	return nil
@@ -90,8 +92,7 @@ func (s *Server) Serve(l net.Listener) error {
 // TCP connection, and not on one that a socket.ConnCounter wraps.
 type userTimeoutListener struct {
 	net.Listener
-	timeout time.Duration
-	track   bool
+	config *Config
 }
 
 // Accept implements net.Listener.
@@ -100,11 +101,32 @@ func (l userTimeoutListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	socket.SetUserTimeout(conn, l.timeout)
-	if l.track {
+	socket.SetUserTimeout(conn, l.config.KeepaliveTimeout)
+	if l.config.TLS == nil {
+		conn = &plainConn{Conn: conn, problems: l.config.Problems}
+	}
+	if l.config.TrackConnections {
 		conn = trackedConn{conn}
 	}
 	return conn, nil
+}
+
+// A plainConn reports a client that begins with a TLS handshake. Only one goroutine at a time may read.
+type plainConn struct {
+	net.Conn
+	problems *problem.Tracker
+	begun    bool
+}
+
+func (c *plainConn) Read(p []byte) (int, error) {
+	const tlsHandshakeRecord = 0x16
+	n, err := c.Conn.Read(p)
+	if n > 0 && !c.begun {
+		if c.begun = true; p[0] == tlsHandshakeRecord {
+			c.problems.Refuse(problem.GRPCRefused, socket.HostOf(c.RemoteAddr()), errors.New("the client sent a TLS handshake to ports.grpc, which is plaintext"))
+		}
+	}
+	return n, err
 }
 
 func (s *Server) handshake(c *tls.Config) func(net.Conn) (*tls.Conn, error) {

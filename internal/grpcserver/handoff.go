@@ -7,7 +7,9 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/sys/socket"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // A Handoff shares the TLS port with another protocol, selected by ALPN. Its connections are exempt from verify_incoming and
@@ -27,6 +29,7 @@ type serverCredentials struct {
 	handshake func(net.Conn) (*tls.Conn, error) // returns a connection even with an error
 	handoff   *Handoff                          // may be nil
 	rejected  func(net.Addr, error)             // may be nil
+	problems  *problem.Tracker
 }
 
 func (c serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
@@ -36,6 +39,8 @@ func (c serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 	if err != nil {
 		if c.rejected != nil && !handOff && isAlertFromClient(err) {
 			c.rejected(raw.RemoteAddr(), err)
+		} else if refusal := tlsconfig.ExplainRefusal(err); refusal != nil {
+			c.problems.Refuse(problem.GRPCRefused, socket.HostOf(raw.RemoteAddr()), refusal)
 		}
 		conn.Close()
 		return nil, nil, err
