@@ -29,7 +29,7 @@ type auditTrail struct {
 // openAudit opens the audit log.
 func (t *auditTrail) openAudit() error {
 	l := audit.New(audit.Config{Datacenter: t.Cfg.Node.Datacenter, Node: t.Cfg.Node.Name, Log: t.Log.With("module", "agent.audit"),
-		Written: t.countAudit("audit.written"), Lost: t.countAudit("audit.lost")})
+		Problems: t.Problems, Written: t.countAudit("audit.written"), Lost: t.countAudit("audit.lost")})
 	if err := l.Reload(t.ctx, auditSinks(t.Cfg)); err != nil {
 		return err
 	}

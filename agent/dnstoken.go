@@ -2,12 +2,14 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
 	"lictor/agent/token"
 	"lictor/httpapi"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
 )
@@ -43,9 +45,14 @@ func (ar *aclResolver) dnsTokenFix() string {
 }
 
 // recordDNSToken updates dnsToken, and requests a renewal if that would replace a deleted token.
-func (ar *aclResolver) recordDNSToken(problem string, err error) {
-	ar.dnsToken.record(problem, err)
-	if problem != "" && ar.dnsToken.renewals.Allow(token.DNS) && ar.Tokens.IsEnrolled(token.DNS) {
+func (ar *aclResolver) recordDNSToken(fault string, err error) {
+	ar.dnsToken.record(fault, err)
+	if fault != "" {
+		ar.Problems.Report(problem.DNSTokenMissing, "", errors.New(fault))
+	} else if err == nil {
+		ar.Problems.Report(problem.DNSTokenMissing, "", nil)
+	}
+	if fault != "" && ar.dnsToken.renewals.Allow(token.DNS) && ar.Tokens.IsEnrolled(token.DNS) {
 		ar.credentials.renew()
 	}
 }
@@ -97,10 +104,10 @@ func (ar *aclResolver) forDNS() func(context.Context, string) (acl.Authorizer, e
 	throttle := ratelimit.NewThrottle(dnsTokenLogInterval)
 	return func(ctx context.Context, secret string) (acl.Authorizer, error) {
 		az, err := ar.resolve(ctx, secret)
-		problem := ar.dnsTokenProblem(secret, az, err)
-		ar.recordDNSToken(problem, err)
-		if problem != "" && throttle.Allow(problem) {
-			ar.Log.Warn(problem, "fix", ar.dnsTokenFix())
+		fault := ar.dnsTokenProblem(secret, az, err)
+		ar.recordDNSToken(fault, err)
+		if fault != "" && throttle.Allow(fault) {
+			ar.Log.Warn(fault, "fix", ar.dnsTokenFix(), problem.Attribute, problem.DNSTokenMissing)
 		}
 		return az, err
 	}

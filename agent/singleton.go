@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/agent/watch"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/telemetry"
 )
 
@@ -46,10 +47,12 @@ func (w *watches) runSingleton(ctx context.Context, d watch.Definition, s *watch
 	s.Query, s.Key, s.Locks = d.Query, d.LockKey(), &localAPI{handler: w.api, token: d.Token}
 	log = log.With("key", s.Key)
 	s.Failed = func(err error, next time.Duration) {
-		log.Error("singleton watch failed", "error", err, "retry_in", next)
+		w.Problems.Report(problem.WatchFailed, s.Key, err)
+		log.Error("singleton watch failed", "error", err, "retry_in", next, problem.Attribute, problem.WatchFailed)
 	}
 	s.Held = func(held bool) {
 		if held {
+			w.Problems.Report(problem.WatchFailed, s.Key, nil)
 			log.Info("acquired the lock of a singleton watch")
 			w.locks.add(s.Key, 0, 1)
 		} else {
@@ -59,6 +62,7 @@ func (w *watches) runSingleton(ctx context.Context, d watch.Definition, s *watch
 	}
 	w.locks.add(s.Key, 1, 0)
 	defer w.locks.add(s.Key, -1, 0)
+	defer w.Problems.Report(problem.WatchFailed, s.Key, nil)
 	if err := s.Run(ctx); ctx.Err() == nil {
 		log.Error("failed to start watch", "error", err)
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"lictor/agent/watch"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/subprocess"
 	"lictor/internal/foundation/telemetry"
@@ -161,8 +162,8 @@ func (w *watches) start(d watch.Definition) *runningWatch {
 	queryCtx, endQuery := context.WithCancel(ctx)
 	h := &runningWatch{endQuery: endQuery, kill: cancel, done: make(chan struct{}), singleton: d.Singleton}
 	log := w.Log.With("module", "agent.watch", "type", d.Type)
+	target := cmp.Or(d.Key, d.Prefix, d.Name, d.Service, d.ServiceID, d.State)
 	if script, ok := d.Handler.(*watch.Script); ok {
-		target := cmp.Or(d.Key, d.Prefix, d.Name, d.Service, d.ServiceID, d.State)
 		d.Handler = &watch.Script{Args: script.Args, Line: script.Line, Drainer: &w.drainer, Log: log.With("target", target)}
 	}
 	source := &localAPI{handler: w.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
@@ -179,16 +180,33 @@ func (w *watches) start(d watch.Definition) *runningWatch {
 			}}, log)
 			return
 		}
-		plan, err := watch.New(source, d.Query)
+		subject := strings.TrimSpace(d.Type + " " + target)
+		defer w.Problems.Report(problem.WatchFailed, subject, nil)
+		plan, err := watch.New(reportingSource{source, w.Problems, subject}, d.Query)
 		if err != nil {
 			log.Error("failed to start watch", "error", err)
 			return
 		}
 		_ = plan.Run(queryCtx, func(c watch.Change) error { return handle(ctx, c) }, func(err error, next time.Duration) {
-			log.Error("watch query failed", "error", err, "retry_in", next)
+			log.Error("watch query failed", "error", err, "retry_in", next, problem.Attribute, problem.WatchFailed)
 		})
 	})
 	return h
+}
+
+// A reportingSource reports the result of each query, because a watch that recovers calls no handler unless its result has changed.
+type reportingSource struct {
+	watch.Source
+	problems *problem.Tracker
+	subject  string
+}
+
+func (s reportingSource) Get(ctx context.Context, q watch.Request) (watch.Response, error) {
+	resp, err := s.Source.Get(ctx, q)
+	if ctx.Err() == nil {
+		s.problems.Report(problem.WatchFailed, s.subject, err)
+	}
+	return resp, err
 }
 
 // handle runs the handler and logs its failure. It returns context.Canceled if the watch has been stopped or the handler killed,

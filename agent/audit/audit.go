@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"lictor/internal/foundation/abandon"
+	"lictor/internal/foundation/problem"
 )
 
 // Config configures a Log. Log is required.
@@ -21,8 +22,9 @@ type Config struct {
 	Datacenter string
 	Node       string
 	Log        *slog.Logger // receives sink errors
-	Written    func()       // called for each record that a sink writes; may be nil
-	Lost       func()       // called for each record that a sink drops; may be nil
+	Problems   *problem.Tracker
+	Written    func() // called for each record that a sink writes; may be nil
+	Lost       func() // called for each record that a sink drops; may be nil
 }
 
 // A Log writes audit records to its sinks. It is safe for concurrent use.

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"sync"
@@ -10,6 +11,7 @@ import (
 
 	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 )
 
@@ -135,6 +137,7 @@ func open(c Sink) (lineWriter, error) {
 // run writes queued entries until the queue is closed.
 func (s *sink) run(w lineWriter) {
 	defer close(s.done)
+	defer s.log.Problems.Report(problem.AuditFailed, s.name, nil)
 	var failed int64 // consecutive failed writes
 	for e := range s.queue {
 		if e.change != nil {
@@ -144,10 +147,11 @@ func (s *sink) run(w lineWriter) {
 		err := w.Write(e.line)
 		s.fullSince.Store(nil)
 		s.warned.Store(false)
+		s.log.Problems.Report(problem.AuditFailed, s.name, err)
 		if err != nil {
 			s.log.Lost()
 			if failed++; failed == 1 {
-				s.log.Log.Error("failed to write audit log; requests continue unaudited", "sink", s.name, "error", err)
+				s.log.Log.Error("failed to write audit log; requests continue unaudited", "sink", s.name, "error", err, problem.Attribute, problem.AuditFailed)
 			}
 			continue
 		}
@@ -192,8 +196,11 @@ func (s *sink) enqueueBlocking(line []byte, budget *waitBudget) bool {
 	case <-timer.C:
 	}
 	budget.left -= time.Since(begin)
-	if since := s.fullSince.Load(); since != nil && time.Since(*since) >= maxWait && !s.warned.Swap(true) {
-		s.log.Log.Error("audit log write is blocked; requests continue unaudited", "sink", s.name)
+	if since := s.fullSince.Load(); since != nil && time.Since(*since) >= maxWait {
+		s.log.Problems.Report(problem.AuditFailed, s.name, errors.New("a write is blocked, and the queue is full"))
+		if !s.warned.Swap(true) {
+			s.log.Log.Error("audit log write is blocked; requests continue unaudited", "sink", s.name, problem.Attribute, problem.AuditFailed)
+		}
 	}
 	return false
 }

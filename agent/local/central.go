@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/serviceconfig"
 )
@@ -64,12 +65,14 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 	var index uint64
 	backoff := retry.Backoff{Min: 250 * time.Millisecond, Max: 30 * time.Second}
 	failing := false
+	defer w.Problems.Report(problem.ProxyReadFailed, registered.ID, nil)
 	for ctx.Err() == nil {
 		tokens := w.Tokens()
 		resolved, next, err := w.Central.Resolve(ctx, firstOf(tokens.forEntry(&e.entry), tokens.Default), req, index)
+		w.Problems.Report(problem.ProxyReadFailed, registered.ID, err)
 		if err != nil {
 			if !failing && ctx.Err() == nil {
-				w.Log.Warn("failed to read central service config; retrying", "service", registered.ID, "error", err)
+				w.Log.Warn("failed to read central service config; retrying", "service", registered.ID, "error", err, problem.Attribute, problem.ProxyReadFailed)
 			}
 			index, failing = 0, true
 			_ = backoff.Sleep(ctx) // the loop checks ctx

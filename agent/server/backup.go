@@ -12,6 +12,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/enrollment"
 	"lictor/internal/foundation/abandon"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/snapshot/backup"
@@ -31,6 +32,7 @@ type backupScheduler struct {
 	nodeName string
 	current  func() *config.Config
 	log      *slog.Logger
+	problems *problem.Tracker
 	metrics  *telemetry.Registry
 	node     *raftstore.Node
 	raft     *raftstore.Service
@@ -55,11 +57,12 @@ type backupScheduler struct {
 
 // runBackups is the leader task for scheduled snapshots.
 func (l *leaderLoop) runBackups(ctx context.Context) {
-	k := &backupScheduler{nodeName: l.settings.Node.Name, current: l.current, log: l.log, metrics: l.metrics, attempts: &l.backupAttempts,
+	k := &backupScheduler{nodeName: l.settings.Node.Name, current: l.current, log: l.log, problems: l.problems, metrics: l.metrics, attempts: &l.backupAttempts,
 		node: l.node, raft: l.services.raft, members: l.members, mostToRetain: l.mostBackupsToRetain, since: time.Now()}
 	defer func() {
 		k.cancelAttempt()
 		k.closeJob()
+		k.problems.Forget(problem.BackupFailed)
 	}()
 	tick := time.NewTicker(backupPoll)
 	defer tick.Stop()
@@ -94,6 +97,7 @@ func (k *backupScheduler) poll(ctx context.Context) {
 // configure applies new settings. A backup is due immediately if the destination changed or lacks the last snapshot.
 func (k *backupScheduler) configure(ctx context.Context, conf config.Backup, now time.Time) {
 	k.closeJob()
+	k.problems.Forget(problem.BackupFailed)
 	k.forced = k.conf.Enabled() && (k.conf.Local != conf.Local || k.conf.S3 != conf.S3)
 	old := k.conf.Snapshot.Service
 	k.conf, k.since, k.retry, k.failed, k.cleanedUp, k.unverified = conf, now, time.Time{}, 0, false, true
@@ -165,6 +169,7 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 		k.saved = r.last
 		k.log.Info("backup saved and verified", "name", r.last.Name, "destination", r.last.Place, "index", r.last.Index, "bytes", r.last.Size)
 	}
+	k.problems.Report(problem.BackupFailed, "", r.err)
 	if r.err == nil {
 		k.failed = 0
 		k.backoff.Reset()
@@ -175,7 +180,7 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 	k.metrics.Counter(backupFailures).Inc()
 	wait := k.backoff.Next()
 	k.retry = time.Now().Add(wait)
-	k.log.Error("backup failed", "failures", k.failed, "retry_in", wait, "error", r.err)
+	k.log.Error("backup failed", "failures", k.failed, "retry_in", wait, "error", r.err, problem.Attribute, problem.BackupFailed)
 }
 
 // record stores the result in Raft for later leaders.

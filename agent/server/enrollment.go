@@ -15,7 +15,7 @@ func (s *Server) newEnrollment(features *raftstore.FeatureGate, keyring *gossip.
 		peers, _, _ := s.Raft.Servers() // an error counts as none
 		return len(slices.DeleteFunc(peers, func(p raftstore.Server) bool { return !p.Voter }))
 	}
-	return enrollment.New(enrollment.Config{Log: s.Raft, Logger: s.Log.With("module", "agent.enrollment"),
+	return enrollment.New(enrollment.Config{Log: s.Raft, Logger: s.Log.With("module", "agent.enrollment"), Problems: s.Problems,
 		Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain, Node: s.Settings.Node.Name, LAN: s.LAN, Keyring: keyring.Keyring,
 		RequireFeature: features.Require, CheckAdoption: s.checkAdoption, Voters: voters, Audit: s.OnEnroll,
 		PrepareEviction: s.prepareEviction, Primary: s.Settings.Federate.Primary, WANServers: s.wanServers, CallDatacenter: s.CallDatacenter,

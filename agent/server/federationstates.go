@@ -16,7 +16,7 @@ import (
 
 func (s *Server) newFederationStates(log state.Log) *federationstate.Service {
 	return &federationstate.Service{Datacenter: s.Settings.Node.Datacenter, Configured: s.Settings.WantsGatewayFederation(), Members: s.exposedServers,
-		Log: log, Logger: s.Log.With("module", "agent.server.federation_state"), Primary: s.Settings.Primary(), Signer: s.TLS, Caller: s,
+		Log: log, Logger: s.Log.With("module", "agent.server.federation_state"), Primary: s.Settings.Primary(), Signer: s.TLS, Caller: s, Problems: s.Problems,
 		Token: s.ReplicationToken, ReadPrimary: s.readPrimaryStates, IsAlive: s.directory.hasLiveServer, Interval: s.Settings.Federate.StateSyncInterval}
 }
 

@@ -17,7 +17,7 @@ import (
 func (s *Server) newKVReplication(node *raftstore.Node, origins *replicator.Guard) *replication.Manager {
 	m := replication.NewManager(replication.Config{
 		Log: node, Datacenter: s.Settings.Node.Datacenter, Resolve: s.gate.resolve, Logger: s.Log.With("module", "agent.server.kv-replication"),
-		CheckOrigin: origins.Check,
+		CheckOrigin: origins.Check, Problems: s.Problems,
 		Stream: func(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error {
 			return s.Federation.Stream(ctx, h, replication.FollowMethod, args, deliver)
 		},

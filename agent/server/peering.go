@@ -16,7 +16,7 @@ import (
 // newPeering builds the peering service and the stream manager.
 func (s *Server) newPeering(features *raftstore.FeatureGate) (*peering.Service, *stream.Manager) {
 	dc := s.Settings.Node.Datacenter
-	streams := &stream.Manager{Log: s.Raft, Logger: s.Log.With("module", "agent.server.peering"), Datacenter: dc,
+	streams := &stream.Manager{Log: s.Raft, Logger: s.Log.With("module", "agent.server.peering"), Problems: s.Problems, Datacenter: dc,
 		Addresses: s.directory.peeringAddresses, Dial: s.DialPeer, Agents: func() peering.Agents { return PeerAgents(s.directory.lan) }}
 	return &peering.Service{Log: s.Raft, Logger: streams.Logger, Enabled: s.Settings.Peering.Enabled, Datacenter: dc, Addresses: s.directory.peeringAddresses,
 		MeshEnabled: s.Settings.Mesh.Connect.Enabled, MeshByDefault: s.Settings.Peering.MeshByDefault,

@@ -106,7 +106,7 @@ type primaryReplicator = *replicator.Replicator[acl.Authorizer]
 // newReplicator returns a replicator for the given kinds of rows.
 func (s *Server) newReplicator(kinds []replicator.Kind[acl.Authorizer]) primaryReplicator {
 	return &replicator.Replicator[acl.Authorizer]{Log: s.Raft, Kinds: kinds, Caller: s, Logger: s.Log.With("module", "agent.server.replication"), Metrics: s.Metrics,
-		CheckOrigin: s.checkPrimaryOrigin, Wait: min(replicationWait, s.Settings.Limits.RPCClientTimeout/2),
+		Problems: s.Problems, CheckOrigin: s.checkPrimaryOrigin, Wait: min(replicationWait, s.Settings.Limits.RPCClientTimeout/2),
 		Header: func() rpc.Header {
 			return rpc.Header{Datacenter: s.Settings.Primary(), Token: s.ReplicationToken()}
 		}}

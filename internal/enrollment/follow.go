@@ -11,6 +11,7 @@ import (
 
 	"lictor/internal/foundation/fanout"
 	"lictor/internal/foundation/pki"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/state"
 	"lictor/raftstore"
@@ -23,6 +24,8 @@ const (
 	maxSilence = 3 * syncInterval
 )
 
+const followSubject = "agent CA and WAN gossip keys"
+
 var errRetired = errors.New("this datacenter is retired. To return, " + rejoinAdvice + ". To stay alone, run lictor cluster datacenter promote")
 
 // Run is the leader task of a federated datacenter. A secondary follows the primary's CA and WAN keys. Any datacenter that has lost
@@ -33,6 +36,7 @@ func (d Federator) Run(ctx context.Context) {
 	}
 	d.contacts.begin()
 	defer d.contacts.end()
+	defer d.cfg.Problems.Report(problem.ReplicationFailed, followSubject, nil)
 	for ctx.Err() == nil {
 		tx := d.cfg.Log.DB().Read()
 		if FederationOf(tx) == nil {
@@ -57,10 +61,12 @@ func (d Federator) round(ctx context.Context, tx *state.Tx) (busy bool) {
 		if busy, err = d.follow(ctx, tx, c); err == nil {
 			others = nil
 		} else if ctx.Err() == nil && d.refusals.Allow(c.Federation.Primary()) {
-			d.cfg.Logger.Warn("failed to fetch the CA and the WAN gossip keys from the primary datacenter", "primary", c.Federation.Primary(), "error", err)
+			d.cfg.Logger.Warn("failed to fetch the CA and the WAN gossip keys from the primary datacenter", "primary", c.Federation.Primary(), "error", err,
+				problem.Attribute, problem.ReplicationFailed)
 		}
 	}
 	d.contacts.recordOwn(err)
+	d.cfg.Problems.Report(problem.ReplicationFailed, followSubject, err)
 	others = slices.DeleteFunc(others, func(other Datacenter) bool {
 		silence, _, heard := d.contacts.of(other.Name)
 		return other.Name == c.Federation.Primary() || (heard && silence < maxSilence)

@@ -11,6 +11,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/ctxmutex"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -37,6 +38,7 @@ type Attempt struct {
 type Config struct {
 	Log                state.Log
 	Logger             *slog.Logger
+	Problems           *problem.Tracker
 	Datacenter, Domain string
 	Node               string // this server's name
 	LAN                Pool

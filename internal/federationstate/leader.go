@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
@@ -35,11 +36,18 @@ func (s *Service) Run(ctx context.Context) {
 		s.repeat(ctx, "failed to push the federation state to the secondary datacenters", p.round)
 		return
 	}
-	s.repeat(ctx, "failed to exchange federation states with the primary datacenter", (&secondary{Service: s}).round)
+	const subject = "federation states"
+	defer s.Problems.Report(problem.ReplicationFailed, subject, nil)
+	exchange := &secondary{Service: s}
+	s.repeat(ctx, "failed to exchange federation states with the primary datacenter", func(ctx context.Context) error {
+		err := exchange.round(ctx)
+		s.Problems.Report(problem.ReplicationFailed, subject, err)
+		return err
+	}, problem.Attribute, problem.ReplicationFailed)
 }
 
 // repeat runs rounds while the feature is in effect, until ctx ends. A round ends by waiting for the next change.
-func (s *Service) repeat(ctx context.Context, failure string, round func(context.Context) error) {
+func (s *Service) repeat(ctx context.Context, failure string, round func(context.Context) error, logAttrs ...any) {
 	interval := max(s.Interval, minInterval)
 	backoff := retry.Backoff{Min: interval, Max: max(interval, maxBackoff)}
 	warnings := ratelimit.NewThrottle(warnInterval)
@@ -56,7 +64,7 @@ func (s *Service) repeat(ctx context.Context, failure string, round func(context
 			continue
 		}
 		if ctx.Err() == nil && warnings.Allow(string(rpc.CodeOf(err))) {
-			s.Logger.Warn(failure, "error", err)
+			s.Logger.Warn(failure, append([]any{"error", err}, logAttrs...)...)
 		}
 		retry.Wait(ctx, nil, backoff.Next())
 	}

@@ -8,6 +8,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/foundation/ctxmutex"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
 )
@@ -50,13 +51,14 @@ type Service struct {
 	Datacenter string
 	Configured bool // the server's configuration asks for the feature
 	// Members returns the servers in the LAN pool that have not left, and a channel that is closed when they change.
-	Members func() ([]Server, <-chan struct{})
-	Log     state.Log
-	Logger  *slog.Logger
-	Primary string // "" in the primary datacenter
-	Signer  Signer
-	Caller  rpc.Caller
-	Token   func() string // the replication token
+	Members  func() ([]Server, <-chan struct{})
+	Log      state.Log
+	Logger   *slog.Logger
+	Problems *problem.Tracker
+	Primary  string // "" in the primary datacenter
+	Signer   Signer
+	Caller   rpc.Caller
+	Token    func() string // the replication token
 	// ReadPrimary runs ListQuery in the primary datacenter. It is a consistent read if minIndex is 0, and a blocking query otherwise.
 	ReadPrimary func(ctx context.Context, minIndex uint64) (states []*State, index uint64, err error)
 	// IsAlive reports whether WAN gossip lists a live server in a datacenter.

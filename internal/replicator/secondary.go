@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
@@ -29,9 +30,10 @@ type Replicator[Z any] struct {
 	// CheckOrigin returns an error if a listing must not be replicated. Fetched rows need no check, because they must match it.
 	CheckOrigin func(ctx context.Context, origin *Origin) error
 	// Wait is the timeout of the blocking query on the primary. The default is 30 seconds.
-	Wait    time.Duration
-	Logger  *slog.Logger
-	Metrics *telemetry.Registry
+	Wait     time.Duration
+	Logger   *slog.Logger
+	Problems *problem.Tracker
+	Metrics  *telemetry.Registry
 
 	mu      sync.Mutex // guards status and healthy
 	status  Status
@@ -96,6 +98,7 @@ func (r *Replicator[Z]) Run(ctx context.Context) {
 		return
 	}
 	r.reset()
+	defer r.Problems.Report(problem.ReplicationFailed, r.name(), nil)
 	defer r.updateStatus(func(s *Status) {
 		r.healthy = nil
 		*s = Status{LastSuccess: s.LastSuccess, LastError: s.LastError, LastErrorMessage: s.LastErrorMessage}
@@ -110,7 +113,8 @@ func (r *Replicator[Z]) Run(ctx context.Context) {
 		pause := r.rounds.Reserve().Delay()
 		if err != nil {
 			if warnings.Allow(err.Error()) {
-				r.Logger.Warn("failed to replicate from the primary datacenter", "datacenter", r.Header().Datacenter, "type", r.name(), "error", err)
+				r.Logger.Warn("failed to replicate from the primary datacenter", "datacenter", r.Header().Datacenter, "type", r.name(), "error", err,
+					problem.Attribute, problem.ReplicationFailed)
 			}
 			backoff.Max = maxRetryDelay(err)
 			pause = backoff.Next()
@@ -119,6 +123,7 @@ func (r *Replicator[Z]) Run(ctx context.Context) {
 			warnings.Reset()
 		}
 		r.recordRound(err)
+		r.Problems.Report(problem.ReplicationFailed, r.name(), err)
 		r.sleep(ctx, token, pause)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/replicator"
@@ -35,10 +36,11 @@ type Config struct {
 	Datacenter string // name of the local datacenter
 	// Stream sends an encoded Follow request to a server in h.Datacenter and calls deliver with each encoded Page, until the stream
 	// fails.
-	Stream  func(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error
-	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
-	Logger  *slog.Logger
-	Counts  Counts
+	Stream   func(ctx context.Context, h rpc.Header, args []byte, deliver func([]byte) error) error
+	Resolve  func(ctx context.Context, token string) (acl.Authorizer, error)
+	Logger   *slog.Logger
+	Problems *problem.Tracker
+	Counts   Counts
 	// CheckOrigin returns an error if a page must not be replicated: see replicator.Guard.
 	CheckOrigin func(ctx context.Context, s replicator.Source, origin *replicator.Origin) error
 	// Agreed reports whether most servers are configured with this server's rules. If it is nil, they are.

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/replicator"
 	"lictor/internal/rpc"
@@ -79,6 +80,7 @@ func (l writeLimiter) wait(ctx context.Context, keys, bytes int) error {
 
 // run replicates until ctx is done. It logs failures and retries with backoff.
 func (w *worker) run(ctx context.Context) {
+	defer w.report(nil)
 	backoff := retry.Backoff{Min: retryMin, Jitter: true}
 	for {
 		w.caughtUp = false
@@ -99,13 +101,18 @@ func (w *worker) run(ctx context.Context) {
 		}
 		wait := backoff.Next()
 		if w.status.recordFailure(err) {
-			w.logger.Warn("KV replication failed", "error", err, "retry_in", wait)
+			w.logger.Warn("KV replication failed", "error", err, "retry_in", wait, problem.Attribute, problem.KVReplicationFailed)
 		}
 		w.Counts.Failures.Inc()
+		w.report(err)
 		if retry.Sleep(ctx, wait) != nil {
 			return
 		}
 	}
+}
+
+func (w *worker) report(err error) {
+	w.Problems.Report(problem.KVReplicationFailed, w.rule.Destination+" from "+w.rule.Datacenter, err)
 }
 
 // The reasons for which a worker closes its own stream.
@@ -203,6 +210,7 @@ func (w *worker) handlePage(ctx context.Context, p *Page) error {
 // markSynced records that the replica has caught up with the source.
 func (w *worker) markSynced(p *Page) {
 	w.caughtUp = true
+	w.report(nil)
 	if p.Full {
 		w.nextFullSync = time.Now().Add(w.feed.Compare)
 	}

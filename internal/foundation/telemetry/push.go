@@ -68,7 +68,7 @@ func (p *pusher) add(proto protocol, address string) {
 	if path, ok := strings.CutPrefix(address, "unix://"); ok {
 		proto.network, address = "unixgram", path
 	}
-	s := &sink{protocol: proto, address: address, log: p.r.log}
+	s := &sink{protocol: proto, address: address, log: p.r.log, problems: p.r.cfg.Problems}
 	if proto.tags {
 		s.tags = strings.Join(p.r.cfg.DogstatsdTags, ",")
 	}

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/sys/socket"
 )
 
@@ -58,6 +59,7 @@ type sink struct {
 	address  string
 	tags     string
 	log      *slog.Logger
+	problems *problem.Tracker
 
 	dialer     socket.Dialer
 	conn       net.Conn
@@ -170,6 +172,8 @@ func (s *sink) flush(ctx context.Context) {
 		s.close() // The collector may have moved, so the next flush dials again.
 	} else if err != nil {
 		s.fail("failed to send metrics", err)
+	} else {
+		s.problems.Report(problem.MetricsSinkFailed, s.protocol.name, nil)
 	}
 	if s.dropped > 0 {
 		s.log.Warn("dropped metrics: send queue is full", "to", s.protocol.name, "lines", s.dropped)
@@ -192,7 +196,8 @@ func (s *sink) reconnect(ctx context.Context) bool {
 func (s *sink) fail(msg string, err error) {
 	s.close()
 	s.retryAt = time.Now().Add(redialAfter)
-	s.log.Warn(msg, "to", s.protocol.name, "address", s.address, "error", err)
+	s.log.Warn(msg, "to", s.protocol.name, "address", s.address, "error", err, problem.Attribute, problem.MetricsSinkFailed)
+	s.problems.Report(problem.MetricsSinkFailed, s.protocol.name, err)
 }
 
 func (s *sink) send() error {

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"lictor/internal/foundation/problem"
 )
 
 const (
@@ -67,7 +69,8 @@ type Config struct {
 	MaxSeriesPerName int
 
 	// Log receives warnings about collectors. It may be nil.
-	Log *slog.Logger
+	Log      *slog.Logger
+	Problems *problem.Tracker
 }
 
 // DefaultConfig returns the defaults of the telemetry configuration block.

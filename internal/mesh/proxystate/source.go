@@ -1,12 +1,16 @@
 package proxystate
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
+	"strings"
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
@@ -104,14 +108,22 @@ func (m *Manager) release(w *Watch, key sourceKey) {
 
 func (m *Manager) runSource(ctx context.Context, key sourceKey, s *source, run feed) {
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff, Jitter: true}
+	subject := strings.TrimSpace(fmt.Sprintf("%s %v %s", key.name, cmp.Or(key.args, any("")), key.datacenter))
+	defer m.Problems.Report(problem.ProxyReadFailed, subject, nil)
+	publish := func(value any) {
+		m.Problems.Report(problem.ProxyReadFailed, subject, nil)
+		s.publish(value)
+	}
 	for {
-		err := run(ctx, s.publish)
+		err := run(ctx, publish)
 		if ctx.Err() != nil {
 			return
 		}
+		m.Problems.Report(problem.ProxyReadFailed, subject, err)
 		if s.fail(err) {
 			backoff.Reset()
-			m.Log.Warn("failed to read proxy configuration; retrying", "query", key.name, "args", key.args, "datacenter", key.datacenter, "error", err)
+			m.Log.Warn("failed to read proxy configuration; retrying", "query", key.name, "args", key.args, "datacenter", key.datacenter, "error", err,
+				problem.Attribute, problem.ProxyReadFailed)
 		}
 		if backoff.Sleep(ctx) != nil {
 			return

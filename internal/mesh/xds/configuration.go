@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"reflect"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/problem"
+	"lictor/internal/foundation/shorten"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/mesh/xds/extension"
 	"lictor/internal/mesh/xds/resources"
@@ -44,6 +47,8 @@ type configuration struct {
 	extended   map[resources.Key][]resources.ExtensionID
 	rejections resources.Rejections
 	trials     map[resources.Key]*trial
+
+	nack struct{ typeURL, text string } // the last rejection, until the proxy accepts a response of that type
 }
 
 // newConfiguration returns a configuration that the caller must close.
@@ -103,7 +108,13 @@ func (c *configuration) receive(req *request) error {
 	rejected, err := c.delta.receive(req)
 	if rejected {
 		c.server.nacks.Add(1)
-		c.log.Error("proxy rejected its configuration (NACK)", "type", req.GetTypeUrl(), "error", nackMessage(req))
+		c.log.Error("proxy rejected its configuration (NACK)", "type", req.GetTypeUrl(), "error", nackMessage(req), problem.Attribute, problem.ProxyConfigInvalid)
+		text, _, _ := strings.Cut(nackMessage(req), "\n") // Envoy can go on to quote the resource, with its secrets
+		c.nack.typeURL, c.nack.text = req.GetTypeUrl(), "the proxy rejected it (NACK): "+shorten.WithEllipsis(text, 256)
+		c.report()
+	} else if c.nack.text != "" && req.GetResponseNonce() != "" && req.GetErrorDetail() == nil && req.GetTypeUrl() == c.nack.typeURL {
+		c.nack.text = ""
+		c.report()
 	}
 	if rejected && req.GetTypeUrl() == filterType {
 		c.log.Error("until the proxy accepts its intentions, sources that have Permissions or need a JWT may be denied")
@@ -112,6 +123,15 @@ func (c *configuration) receive(req *request) error {
 		c.update(func() error { return c.continueTrials(answered, req) })
 	}
 	return err
+}
+
+// report records why the proxy does not have its current configuration, or that it does.
+func (c *configuration) report() {
+	var err error
+	if text := cmp.Or(c.failure, c.nack.text); text != "" {
+		err = errors.New(text)
+	}
+	c.server.Problems.Report(problem.ProxyConfigInvalid, c.id.ID, err)
 }
 
 func nackMessage(req *request) string {
@@ -139,7 +159,11 @@ func (c *configuration) setSnapshot(next *proxystate.Snapshot) {
 		c.failClosed(err)
 		return
 	}
-	c.phase, c.failure = serving, ""
+	c.phase = serving
+	if c.failure != "" {
+		c.failure = ""
+		c.report()
+	}
 }
 
 // update runs a change of the generated resources, if they are being served.
@@ -163,7 +187,9 @@ func (c *configuration) failClosed(err error) {
 		c.failure = err.Error()
 		c.delta.listeners.update(nil)
 		c.server.failures.Add(1)
-		c.log.Error("failed to generate Envoy configuration; the proxy's listeners are removed until this is fixed", "error", err)
+		c.report()
+		c.log.Error("failed to generate Envoy configuration; the proxy's listeners are removed until this is fixed", "error", err,
+			problem.Attribute, problem.ProxyConfigInvalid)
 	}
 }
 
@@ -191,10 +217,10 @@ func (c *configuration) generate() error {
 		c.problems = set.Warnings
 		return errors.New(strings.Join(set.Errors, "; "))
 	}
-	for _, problem := range set.Errors {
-		if !slices.Contains(c.problems, problem) {
+	for _, failure := range set.Errors {
+		if !slices.Contains(c.problems, failure) {
 			c.server.failures.Add(1)
-			c.log.Error("failed to generate part of the Envoy configuration", "error", problem)
+			c.log.Error("failed to generate part of the Envoy configuration", "error", failure)
 		}
 	}
 	c.problems = slices.Concat(set.Warnings, set.Errors)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/grpcserver"
 	"lictor/internal/mesh/proxystate"
@@ -46,6 +47,7 @@ type Config struct {
 	// KnowsLeader is called only on a server.
 	KnowsLeader func() bool
 	Log         *slog.Logger
+	Problems    *problem.Tracker
 	Metrics     *telemetry.Registry
 }
 
@@ -118,7 +120,12 @@ func (s *Server) serve(t transport) error {
 		return err
 	}
 	if t.Context().Err() == nil {
-		st.log.Warn("closing xDS stream", "error", err)
+		attrs := []any{"error", err}
+		if code := status.Code(statusOf(err)); !st.configured && (code == codes.PermissionDenied || code == codes.Unauthenticated || code == codes.InvalidArgument) {
+			s.Problems.Refuse(problem.XDSRefused, st.proxyID, err)
+			attrs = append(attrs, problem.Attribute, problem.XDSRefused)
+		}
+		st.log.Warn("closing xDS stream", attrs...)
 	}
 	return statusOf(err)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/peering"
 	"lictor/internal/state"
 )
@@ -43,7 +44,8 @@ func (m *Manager) serve(ctx context.Context, conn net.Conn, h *hello) {
 		reply = m.execute(ctx, h)
 	}
 	if reply == denied {
-		m.Logger.Warn("refused a peering connection with invalid credentials", "from", conn.RemoteAddr().String())
+		m.Problems.Refuse(problem.PeeringRefused, conn.RemoteAddr().String(), errors.New("its peering token or secret is invalid, used or replaced"))
+		m.Logger.Warn("refused a peering connection with invalid credentials", "from", conn.RemoteAddr().String(), problem.Attribute, problem.PeeringRefused)
 	}
 	if writeFrame(conn, &reply) == nil && reply == accepted && h.Operation == opStream {
 		m.replicate(ctx, conn, &peering.Connect{ID: h.PeerID, StreamHash: peering.Hash(h.StreamSecret), Datacenter: h.Datacenter, Certificate: h.Certificate})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/peering"
 	"lictor/internal/rpc"
@@ -106,6 +107,7 @@ func (m *Manager) dialGroups(p *peering.Peering, start time.Time) []peering.Dial
 // dialLoop maintains a stream for as long as the peering has this secret.
 func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret string) {
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
+	defer m.Problems.Report(problem.PeeringFailed, p.Name, nil)
 	var logged time.Time
 	since := time.Now() // without a stream
 	for delay := time.Duration(0); retry.Sleep(ctx, delay) == nil; delay = backoff.Next() {
@@ -120,6 +122,7 @@ func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret strin
 		conn, err := m.dialLeader(ctx, p, h, m.dialGroups(p, since))
 		switch start := time.Now(); {
 		case err == nil:
+			m.Problems.Report(problem.PeeringFailed, p.Name, nil)
 			m.replicate(ctx, conn, &peering.Connect{ID: p.ID, StreamHash: peering.Hash(secret)})
 			since = time.Now()
 			if time.Since(start) > maxBackoff || p.State == peering.Establishing {
@@ -131,9 +134,14 @@ func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret strin
 		case p.State != peering.Failing:
 			m.disconnect(ctx, p)
 		}
-		if err != nil && ctx.Err() == nil && time.Since(logged) > time.Minute {
+		if err == nil || ctx.Err() != nil {
+			continue
+		}
+		err = m.withHint(p, err)
+		m.Problems.Report(problem.PeeringFailed, p.Name, err)
+		if time.Since(logged) > time.Minute {
 			logged = time.Now()
-			m.Logger.Warn("failed to connect to the peer; retrying", "peer", p.Name, "error", m.withHint(p, err))
+			m.Logger.Warn("failed to connect to the peer; retrying", "peer", p.Name, "error", err, problem.Attribute, problem.PeeringFailed)
 		}
 	}
 }

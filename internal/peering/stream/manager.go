@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/peering"
 	"lictor/internal/state"
 )
@@ -23,6 +24,7 @@ const (
 type Manager struct {
 	Log        state.Log
 	Logger     *slog.Logger
+	Problems   *problem.Tracker
 	Datacenter string
 	Addresses  func() []string // gRPC TLS addresses of this cluster's servers
 	Agents     func() peering.Agents
