@@ -22,7 +22,7 @@ func (a *Agent) openMode() error {
 	routing := router.Config{Context: a.ctx, NodeID: a.NodeID, Datacenter: a.Cfg.Node.Datacenter, LAN: a.pools.lan, Dial: a.transport.dialServer,
 		DialConsul: a.transport.dialRPC, Defaults: outbound.Defaults{ACL: a.Cfg.ACLDefaults(), DenyIntentions: a.Cfg.DeniesIntentions()},
 		HoldTimeout: a.Cfg.Raft.Performance.RPCHoldTimeout, Limits: &a.Cfg.Limits, RateLimited: !a.Cfg.Server.Server, Log: a.Log, Metrics: a.Metrics,
-		Tick: a.tick}
+		Tick: a.tick, Problems: a.Problems}
 	if !a.Cfg.Server.Server {
 		routing.ClientName = a.Cfg.Node.Name
 		registry := new(rpc.Registry[acl.Authorizer])

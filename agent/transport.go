@@ -220,7 +220,8 @@ func (tr *transport) openMux() error {
 	}
 	l := &tr.Cfg.Limits
 	listener = server.CountAccepts(listener, tr.Metrics.Counter("rpc.accept_conn"))
-	tr.mux = rpc.NewMux(listener, tr.NodeID, tr.Log.With("module", "agent.rpc"), rpc.Limits{Handshake: l.RPCHandshake, MaxConnsPerClient: l.RPCMaxConns, Security: tr.rpcSecurity()})
+	tr.mux = rpc.NewMux(listener, tr.NodeID, tr.Log.With("module", "agent.rpc"), rpc.Limits{Handshake: l.RPCHandshake, MaxConnsPerClient: l.RPCMaxConns, Security: tr.rpcSecurity(),
+		Problems: tr.Problems})
 	tr.onStop(tr.mux.Close)
 	return nil
 }

@@ -4,12 +4,14 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"sync/atomic"
 	"time"
 
 	"lictor/agent/router"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -146,12 +148,15 @@ func (c *Client) Subscribe(ctx context.Context, q *view.Request, deliver func(*v
 
 // WatchLeader subscribes to leader changes until ctx is done, switching servers on failure.
 func (c *Client) WatchLeader(ctx context.Context) {
-	route := c.Router
+	route, problems := c.Router, c.cfg.Routing.Problems
 	backoff := retry.Backoff{Min: router.MaxBackoff, Max: router.MaxBackoff, Jitter: true}
 	for ctx.Err() == nil {
 		changed := route.Servers.Changed()
 		t, ok := route.Servers.Best()
-		if ok {
+		if !ok {
+			problems.Report(problem.NoServers, "", router.ErrNoServers)
+		} else {
+			problems.Forget(problem.NoServers)
 			err := c.watchLeaderAt(ctx, t)
 			if errors.Is(err, context.Canceled) {
 				continue
@@ -173,8 +178,12 @@ const preferenceInterval = 2 * time.Second
 func (c *Client) watchLeaderAt(ctx context.Context, t rpc.Target) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	var leaderless atomic.Bool // according to the last message
 	go func() {
 		for retry.Sleep(ctx, c.cfg.Routing.Tick.Next(preferenceInterval)) == nil {
+			if leaderless.Load() {
+				c.reportLeader(t, false)
+			}
 			if best, ok := c.Router.Servers.Best(); ok && best != t && !t.IsConsul() && c.Router.Servers.IsHealthy(best.ID) {
 				cancel()
 			}
@@ -182,8 +191,19 @@ func (c *Client) watchLeaderAt(ctx context.Context, t rpc.Target) error {
 	}()
 	return c.Router.Stream(ctx, t, rpc.Header{}, router.LeaderMethod, nil, func(id []byte) error {
 		c.setLeader(string(id), t)
+		leaderless.Store(len(id) == 0)
+		c.reportLeader(t, len(id) > 0)
 		return nil
 	})
+}
+
+// reportLeader records whether server t knows a leader.
+func (c *Client) reportLeader(t rpc.Target, known bool) {
+	var err error
+	if !known {
+		err = fmt.Errorf("the server at %s knows no leader", t.Address)
+	}
+	c.cfg.Routing.Problems.Report(problem.NoLeader, "", err)
 }
 
 // setLeader records the leader's ID, as a server has reported it. An empty ID means no leader.

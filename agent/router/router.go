@@ -18,6 +18,7 @@ import (
 	"lictor/internal/consulwire/outbound"
 	"lictor/internal/consulwire/transport"
 	"lictor/internal/foundation/linger"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
@@ -251,6 +252,7 @@ type Config struct {
 	RateLimited bool // limits.rpc_rate applies, which it does only on client agents
 	Log         *slog.Logger
 	Metrics     *telemetry.Registry
+	Problems    *problem.Tracker
 }
 
 // New returns a router for the local datacenter. leader returns the last known leader. The caller must call Stop.
@@ -259,6 +261,7 @@ func New(c Config, leader func() (rpc.Target, bool)) *Router {
 		timeout: c.Limits.RPCClientTimeout, datacenter: c.Datacenter, Removed: new(atomic.Bool)}
 	r.Servers.probeAlive = func(t rpc.Target) bool { return r.alive(t, 0) }
 	r.Servers.probeLeader = r.KnowsLeader
+	r.Servers.dials = &dialReporter{problems: c.Problems, subjects: map[rpc.Target]string{}}
 	r.count = routeCounts{c.Metrics.Counter("client.rpc"), c.Metrics.Counter("client.rpc.exceeded"), c.Metrics.Counter("client.rpc.failed")}
 	if c.RateLimited {
 		r.limit = rate.NewLimiter(callRate(c.Limits), c.Limits.RPCMaxBurst)
@@ -268,7 +271,8 @@ func New(c Config, leader func() (rpc.Target, bool)) *Router {
 	}
 	r.Pool = &Pool{consul: transport.NewPool(c.DialConsul), datacenter: c.Datacenter, defaults: c.Defaults, featureOf: c.FeatureOf}
 	r.Pool.lictor = rpc.NewPool(rpc.PoolConfig{Log: c.Log.With("module", "agent.rpc"), Sentinels: Sentinels, ClientName: c.ClientName, Tick: c.Tick,
-		Dial: c.Dial})
+		Dial: c.Dial, OnDial: r.Servers.dials.report})
+	r.Pool.consul.OnDial = r.Servers.dials.report
 	return r
 }
 
@@ -317,7 +321,9 @@ func (r *Router) ForDatacenter(name string, wan *gossip.Pool, probe func(rpc.Tar
 	remote := *r
 	remote.Servers = newServerList(r.Servers.self, Distance(wan))
 	remote.Servers.datacenter, remote.Servers.probeAlive, remote.Servers.probeLeader = name, probe, remote.KnowsLeader
-	remote.Servers.allowsConsul = name != r.datacenter
+	if name != r.datacenter {
+		remote.Servers.allowsConsul, remote.Servers.dials = true, r.Servers.dials
+	}
 	return &remote
 }
 

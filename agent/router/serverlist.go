@@ -32,6 +32,7 @@ type ServerList struct {
 	probeLeader  func(rpc.Target) bool // rechecks a leaderless server
 	probes       probeCache
 	outage       *outage // nil on servers
+	dials        *dialReporter
 
 	mu          sync.Mutex               // guards the fields below and writes to list
 	alive       map[string]gossip.Member // by node name
@@ -134,6 +135,7 @@ func (r *ServerList) rank() (removed []rpc.Target) {
 			continue
 		}
 		order := sha256.Sum256([]byte(r.self + m.Meta.ID))
+		r.dials.add(r.target(m), name)
 		all = append(all, ranked{r.target(m), r.distance(name).Truncate(time.Millisecond), binary.BigEndian.Uint64(order[:])})
 	}
 	slices.SortFunc(all, func(a, b ranked) int {
@@ -157,6 +159,7 @@ func (r *ServerList) rank() (removed []rpc.Target) {
 	for _, t := range old {
 		if !slices.Contains(now, t) {
 			removed = append(removed, t)
+			r.dials.remove(t)
 			clearFailure(r.unreachable, t.ID)
 			clearFailure(r.leaderless, t.ID)
 			clearFailure(r.stalled, t.ID)

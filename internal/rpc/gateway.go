@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/sys/socket"
 )
 
@@ -237,8 +238,15 @@ func (m *Mux) logGatewayRefusal(from net.Addr, err error) {
 	case errors.Is(err, errGatewayProtocol):
 		log, kind = m.log.Warn, "protocol"
 	}
+	code := problem.RPCRefused
+	if kind == "handshake" {
+		code = problem.RPCHandshakeFailed
+		m.reportHandshake(from, err)
+	} else {
+		m.limits.Problems.Refuse(code, socket.HostOf(from), err)
+	}
 	if m.gatewayRefusals.Allow(kind) {
-		log("refused RPC connection", "from", from, "reason", fmt.Sprintf("%.500s", err.Error()))
+		log("refused RPC connection", "from", from, "reason", fmt.Sprintf("%.500s", err.Error()), problem.Attribute, string(code))
 	}
 }
 

@@ -2,13 +2,13 @@ package rpc
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
 	"sync"
 	"time"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/sys/socket"
 )
@@ -19,6 +19,7 @@ type Limits struct {
 	MaxConnsPerClient    int           // RPC and transfer connections per host, or per certificate through mesh gateways; 0 means no limit
 	MaxPendingHandshakes int           // connections per host without a complete preamble, beyond which the oldest is closed; default 256
 	Security             Security
+	Problems             *problem.Tracker // records the refused connections; optional
 }
 
 const defaultMaxPendingHandshakes = 256
@@ -141,28 +142,6 @@ func (m *Mux) route(conn net.Conn) {
 		conn = &peerConn{Conn: admitted, peer: a.peer}
 	}
 	m.listeners[a.protocol].deliver(conn)
-}
-
-var errTooManyConns = errors.New("client exceeds limits.rpc_max_conns_per_client")
-
-// logRefusal logs an error of negotiate.
-func (m *Mux) logRefusal(from net.Addr, err error) {
-	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
-	switch {
-	case errors.Is(err, errGateway):
-		m.logGatewayRefusal(from, err)
-	case unverified || errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul):
-		m.warnRefused(from, err)
-	default:
-		m.log.Debug("failed to read RPC connection preamble", "from", from, "error", err)
-	}
-}
-
-// warnRefused logs a refused connection, at most once a second.
-func (m *Mux) warnRefused(from net.Addr, reason error) {
-	if m.warnings.Allow("") {
-		m.log.Warn("refused RPC connection", "from", from, "reason", reason)
-	}
 }
 
 func (m *Mux) track(conn net.Conn) bool {

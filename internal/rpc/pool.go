@@ -30,6 +30,7 @@ func (t Target) IsConsul() bool { return t.ConsulVersion != "" }
 // PoolConfig configures a Pool. Zero values select the defaults.
 type PoolConfig struct {
 	Dial        func(ctx context.Context, t Target) (net.Conn, error) // opens a connection; the pool writes the preamble
+	OnDial      func(t Target, err error)                             // observes each attempt to open a shared connection; optional
 	Log         *slog.Logger
 	ClientName  string        // the node name of a client agent; see Peer
 	Sentinels   []error       // a remote error with the same code and reason matches these with errors.Is
@@ -112,7 +113,7 @@ func (p *Pool) Call(ctx context.Context, t Target, h Header, method string, args
 // CallUnpooled is like Call on a new connection, which it closes afterwards.
 func (p *Pool) CallUnpooled(ctx context.Context, t Target, h Header, method string, args []byte) ([]byte, error) {
 	single := NewPool(p.config)
-	single.buffers = p.buffers
+	single.buffers, single.config.OnDial = p.buffers, nil
 	defer single.Stop()
 	return single.Call(ctx, t, h, method, args)
 }
@@ -205,6 +206,9 @@ func (p *Pool) getOrDial(t Target) (*poolEntry, error) {
 func (p *Pool) connect(ctx context.Context, entry *poolEntry) {
 	defer entry.cancel()
 	conn, frames, err := p.dial(ctx, entry.target, ProtocolCalls)
+	if p.config.OnDial != nil {
+		p.config.OnDial(entry.target, err)
+	}
 	if err == nil {
 		configureSocket(conn)
 		entry.conn = newClientConn(p, entry, conn, frames)

@@ -94,7 +94,7 @@ func (m *Mux) negotiate(ctx context.Context, pending *cancelingConn) (*acceptedC
 		return nil, err
 	}
 	if m.listeners[a.protocol] == nil || a.protocol >= ProtocolConsulRPC || a.peer.Unauthenticated && a.protocol != ProtocolCalls {
-		return nil, errProtocol
+		return nil, unknownProtocol(a.protocol)
 	}
 	var serverErr error
 	if s.Server != nil {

@@ -36,6 +36,9 @@ type DialFunc func(ctx context.Context, t rpc.Target, protocol byte) (net.Conn, 
 
 // A Pool calls Consul servers, over one yamux session per server. It is the counterpart of rpc.Pool, and fails in the same ways.
 type Pool struct {
+	// OnDial observes each attempt to open a session. It is optional, and must be set before the first call.
+	OnDial func(t rpc.Target, err error)
+
 	dial    DialFunc
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
@@ -109,6 +112,9 @@ func ping(ctx context.Context, mux *yamux.Session) error {
 // run connects, and holds the connection until it breaks or the session is closed.
 func (p *Pool) run(t rpc.Target, s *session) {
 	mux, err := p.connect(s.ctx, t)
+	if p.OnDial != nil && s.ctx.Err() == nil {
+		p.OnDial(t, err)
+	}
 	if err == nil {
 		defer mux.Close()
 		p.publish(t, s, mux)

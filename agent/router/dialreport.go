@@ -1,0 +1,73 @@
+package router
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"syscall"
+
+	"lictor/internal/foundation/problem"
+	"lictor/internal/rpc"
+)
+
+// A dialReporter reports failing connections to the servers in the lists of all datacenters. It ignores other servers, because
+// no later connection would end their problems. A nil dialReporter reports nothing.
+type dialReporter struct {
+	problems *problem.Tracker
+
+	mu       sync.Mutex            // guards subjects, and orders a server's reports before its removal
+	subjects map[rpc.Target]string // of the listed servers
+}
+
+func (d *dialReporter) add(t rpc.Target, name string) {
+	if d == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, listed := d.subjects[t]; !listed {
+		d.subjects[t] = name + " at " + t.Address
+	}
+}
+
+func (d *dialReporter) remove(t rpc.Target) {
+	if d == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.problems.Report(dialProblem(t), d.subjects[t], nil)
+	delete(d.subjects, t)
+}
+
+// report takes the result of an attempt to connect.
+func (d *dialReporter) report(t rpc.Target, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if subject, listed := d.subjects[t]; listed {
+		d.problems.Report(dialProblem(t), subject, ExplainDialError(err))
+	}
+}
+
+func dialProblem(t rpc.Target) problem.Code {
+	if t.Datacenter != "" {
+		return problem.RemoteRPCFailed
+	}
+	return problem.RPCFailed
+}
+
+// ExplainDialError adds the usual causes to a connection error that names none. The result is for operators, not for callers.
+func ExplainDialError(err error) error {
+	netErr, ok := errors.AsType[net.Error](err)
+	switch {
+	case errors.Is(err, context.DeadlineExceeded) || ok && netErr.Timeout():
+		return fmt.Errorf("%w (no response: a firewall may block the port, or the server is down or overloaded)", err)
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE):
+		return fmt.Errorf("%w (the server closed the connection: TLS may be enabled on only one side, or "+
+			"limits.rpc_max_conns_per_client is reached; see the server's log)", err)
+	}
+	return err
+}

@@ -1,0 +1,64 @@
+package rpc
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+
+	"lictor/internal/foundation/problem"
+	"lictor/internal/foundation/sys/socket"
+)
+
+var errTooManyConns = errors.New("client exceeds limits.rpc_max_conns_per_client")
+
+// logRefusal logs and reports an error of negotiate.
+func (m *Mux) logRefusal(from net.Addr, err error) {
+	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
+	switch {
+	case errors.Is(err, errGateway):
+		m.logGatewayRefusal(from, err)
+	case unverified || errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul):
+		m.warnRefused(from, err)
+	default:
+		m.reportHandshake(from, err)
+		m.log.Debug("failed to read RPC connection preamble", "from", from, "error", err)
+	}
+}
+
+// warnRefused reports a refused connection, and logs it at most once a second.
+func (m *Mux) warnRefused(from net.Addr, reason error) {
+	m.limits.Problems.Refuse(problem.RPCRefused, socket.HostOf(from), reason)
+	if m.warnings.Allow("") {
+		m.log.Warn("refused RPC connection", "from", from, "reason", reason, problem.Attribute, string(problem.RPCRefused))
+	}
+}
+
+// reportHandshake reports a failed handshake, unless the peer only disconnected or stayed silent, as a load balancer's probe does.
+func (m *Mux) reportHandshake(from net.Addr, err error) {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op != "remote error" && op.Op != "local error" { // those are TLS alerts
+		return
+	}
+	for _, ended := range []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, os.ErrDeadlineExceeded, context.DeadlineExceeded, context.Canceled} {
+		if errors.Is(err, ended) {
+			return
+		}
+	}
+	m.limits.Problems.Refuse(problem.RPCHandshakeFailed, socket.HostOf(from), err)
+}
+
+// unknownProtocol returns errProtocol with what the protocol byte reveals about the peer.
+func unknownProtocol(b byte) error {
+	switch {
+	case b == protocolTLS || b == protocolUnauthenticated:
+		return fmt.Errorf("%w: the peer requests TLS, which this server is not configured to accept", errProtocol)
+	case b == tlsHandshake:
+		return fmt.Errorf("%w: the peer seems to send HTTPS, or to connect through a mesh gateway", errProtocol)
+	case 'A' <= b && b <= 'Z':
+		return fmt.Errorf("%w: the peer seems to send HTTP", errProtocol)
+	}
+	return errProtocol
+}
