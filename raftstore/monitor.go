@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/telemetry"
 )
 
@@ -81,6 +82,7 @@ func (m *peerMonitor) run() {
 			n.failover.suspect()
 		}
 		m.logChanges(before, round.view, leader)
+		m.reportProblems(before, round.view)
 		if next = start.Add(max(probeInterval, m.timeout())); suspected {
 			next = start.Add(m.timeout())
 		}
@@ -138,8 +140,13 @@ func (m *peerMonitor) probeAll(ids []string, before peerView) peerView {
 	start := time.Now()
 	for i, id := range ids {
 		probes.Go(func() {
-			report, err := n.SendProbe(ctx, id, n.peers.address(raft.ServerID(id), ""), request)
+			address := n.peers.address(raft.ServerID(id), "")
+			report, err := n.SendProbe(ctx, id, address, request)
 			results[i] = before[id].after(report, time.Since(start) < m.timeout()/promptFraction, err)
+			results[i].address, results[i].err = address, err
+			if err == nil {
+				n.Problems.Report(problem.ClockSkew, address, compareClocks(report.Time, start, time.Now()))
+			}
 		})
 	}
 	probes.Wait()
@@ -150,6 +157,20 @@ func (m *peerMonitor) probeAll(ids []string, before peerView) peerView {
 	return view
 }
 
+// reportProblems reports the failed probes of a round, and ends the problems of servers that it no longer included.
+func (m *peerMonitor) reportProblems(before, after peerView) {
+	problems := m.node.Problems
+	for id, h := range before {
+		if after[id].address != h.address {
+			problems.Report(problem.ServerProbeFailed, h.address, nil)
+			problems.Report(problem.ClockSkew, h.address, nil)
+		}
+	}
+	for _, h := range after {
+		problems.Report(problem.ServerProbeFailed, h.address, h.err)
+	}
+}
+
 func (m *peerMonitor) logChanges(before, after peerView, leader string) {
 	for id, h := range after {
 		if h.isDegraded() == before[id].isDegraded() {
@@ -158,7 +179,8 @@ func (m *peerMonitor) logChanges(before, after peerView, leader string) {
 		log := m.node.Log.With("server", id, "address", m.node.peers.address(raft.ServerID(id), ""), "leader", id == leader)
 		switch h.reason {
 		case reasonNetwork:
-			log.Warn("server is slow or unreachable; check its process, its RPC port, the TLS certificates and the network between the servers")
+			log.Warn("server is slow or unreachable; check its process, its RPC port, the TLS certificates and the network between the servers",
+				"error", h.err, problem.Attribute, string(problem.ServerProbeFailed))
 		case reasonDisk:
 			log.Warn("server has a slow or failing disk; check its disk latency and free space")
 		default:

@@ -23,6 +23,8 @@ type peerHealth struct {
 	reason   string // why the last probe failed, or ""
 	prompt   int    // consecutive prompt responses in which the server could lead
 	report   ProbeReport
+	address  string // that the last probe went to
+	err      error  // of the last probe
 }
 
 // after adds the result of a probe.

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"lictor/internal/acl"
@@ -25,6 +26,7 @@ type ProbeReport struct {
 	CanLead  bool              // the disk is fast and the server is not resyncing
 	Healthy  []string          `msg:"Healthy,allownil"`  // IDs of the servers that respond promptly to this one, and can lead
 	Degraded map[string]string `msg:"Degraded,allownil"` // by ID: why this server's probes of another one fail
+	Time     int64             // the server's clock in Unix milliseconds; 0 from releases before 0.11.0
 	Padding  []byte            `msg:"Padding,allownil"`
 }
 
@@ -40,7 +42,7 @@ const (
 // Probe serves ProbeMethod. It requires no ACL permission, and does not wait for Raft or the disk.
 func (s *Service) Probe(context.Context, acl.Authorizer, *ProbeRequest) (ProbeReport, error) {
 	report := s.Node.probeReport()
-	report.Padding = make([]byte, probePadding)
+	report.Padding, report.Time = make([]byte, probePadding), time.Now().UnixMilli()
 	return report, nil
 }
 
@@ -50,4 +52,22 @@ func (n *Node) probeReport() ProbeReport {
 	view := n.monitor.view()
 	return ProbeReport{SlowDisk: failing || sustained >= slowWrite, CanLead: !failing && worst < fastWrite && !n.LogStats().Resyncing,
 		Healthy: view.healthy(), Degraded: view.degraded()}
+}
+
+// maxClockSkew is the largest difference between two servers' clocks that is not reported.
+const maxClockSkew = 30 * time.Second
+
+// compareClocks returns an error if ProbeReport.Time is more than maxClockSkew outside the probe's round trip.
+func compareClocks(reported int64, sent, received time.Time) error {
+	if reported == 0 {
+		return nil
+	}
+	theirs := time.UnixMilli(reported)
+	if ahead := theirs.Sub(received); ahead > maxClockSkew {
+		return fmt.Errorf("its clock is %s ahead of this server's", ahead.Round(time.Second))
+	}
+	if behind := sent.Sub(theirs); behind > maxClockSkew {
+		return fmt.Errorf("its clock is %s behind this server's", behind.Round(time.Second))
+	}
+	return nil
 }

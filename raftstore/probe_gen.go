@@ -9,9 +9,9 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *ProbeReport) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 5
+	// map header, size 6
 	// string "SlowDisk"
-	o = append(o, 0x85, 0xa8, 0x53, 0x6c, 0x6f, 0x77, 0x44, 0x69, 0x73, 0x6b)
+	o = append(o, 0x86, 0xa8, 0x53, 0x6c, 0x6f, 0x77, 0x44, 0x69, 0x73, 0x6b)
 	o = msgp.AppendBool(o, z.SlowDisk)
 	// string "CanLead"
 	o = append(o, 0xa7, 0x43, 0x61, 0x6e, 0x4c, 0x65, 0x61, 0x64)
@@ -37,6 +37,9 @@ func (z *ProbeReport) MarshalMsg(b []byte) (o []byte, err error) {
 			o = msgp.AppendString(o, za0003)
 		}
 	}
+	// string "Time"
+	o = append(o, 0xa4, 0x54, 0x69, 0x6d, 0x65)
+	o = msgp.AppendInt64(o, z.Time)
 	// string "Padding"
 	o = append(o, 0xa7, 0x50, 0x61, 0x64, 0x64, 0x69, 0x6e, 0x67)
 	if z.Padding == nil { // allownil: if nil
@@ -134,6 +137,12 @@ func (z *ProbeReport) UnmarshalMsg(bts []byte) (o []byte, err error) {
 					z.Degraded[za0002] = za0003
 				}
 			}
+		case "Time":
+			z.Time, bts, err = msgp.ReadInt64Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Time")
+				return
+			}
 		case "Padding":
 			if msgp.IsNil(bts) {
 				bts = bts[1:]
@@ -173,7 +182,7 @@ func (z *ProbeReport) Msgsize() (s int) {
 			s += msgp.StringPrefixSize + len(za0002) + msgp.StringPrefixSize + len(za0003)
 		}
 	}
-	s += 8 + msgp.BytesPrefixSize + len(z.Padding)
+	s += 5 + msgp.Int64Size + 8 + msgp.BytesPrefixSize + len(z.Padding)
 	return
 }
 

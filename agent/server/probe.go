@@ -26,5 +26,5 @@ func (p prober) send(ctx context.Context, id, address string, request *raftstore
 	case ctx.Err() == nil && !errors.As(err, &broken) && !errors.Is(err, context.DeadlineExceeded):
 		err = nil // the server responded, but runs an older release or is shedding load
 	}
-	return report, err
+	return report, router.ExplainDialError(err)
 }

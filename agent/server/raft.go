@@ -48,7 +48,7 @@ func (s *Server) raftConfig() raftstore.Config {
 		SegmentSize: r.LogStore.WAL.SegmentSizeMB << 20, NoFreelistSync: r.LogStore.BoltDB.NoFreelistSync,
 		DisableLogCache: r.LogStore.DisableLogCache, PreVoteDisabled: r.PreVoteDisabled, Explicit: raftstore.ExplicitRetention(r.Explicit),
 		Log: s.Log.With("module", "agent.server"), RaftLog: logging.Hclog(s.Log, "agent.server.raft"), Metrics: s.Metrics,
-		Schema: schema.New(&s.lockDelays), AtRest: s.Keyring, Fail: s.Fail, DiskFault: s.DiskFault,
+		Schema: schema.New(&s.lockDelays), AtRest: s.Keyring, Fail: s.Fail, DiskFault: s.DiskFault, Problems: s.Problems,
 	}
 	if dir := s.Settings.DataDir(); dir != "" {
 		c.Dir = filepath.Join(dir, "raft")
