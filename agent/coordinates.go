@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/catalog/coordinate"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 )
@@ -42,6 +43,9 @@ func (a *Agent) updateCoordinate() {
 	defer cancel()
 	update := &coordinate.Update{Datacenter: a.Cfg.Node.Datacenter, Node: a.Cfg.Node.Name, Segment: a.Cfg.Paid.Segment, Coord: &c}
 	_, err = coordinate.UpdateMethod.Call(ctx, a.caller, rpc.Header{Token: a.Tokens.Agent(), Agent: true}, update)
+	if err == nil || rpc.CodeOf(err) == rpc.PermissionDenied { // other loops report the other errors
+		a.Problems.Report(problem.CoordinatesDenied, "", err)
+	}
 	if err != nil && a.ctx.Err() == nil {
 		a.Log.Debug("failed to update network coordinate", "error", err)
 	}
