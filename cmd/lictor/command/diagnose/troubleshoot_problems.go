@@ -4,25 +4,43 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"lictor/internal/foundation/problem"
 )
 
-// noteProblems prints what keeps failing on the agent, once in a run. It prints only root causes, which the agent lists first.
-func (d *diagnosis) noteProblems(ctx context.Context) {
-	if d.problems != nil {
-		return
-	}
+// noteProblems reads what keeps failing on the agent, and prints the root causes that this run has not shown yet. It holds back
+// those whose error is among the expected ones, because a finding may follow.
+func (d *diagnosis) noteProblems(ctx context.Context, expected ...string) {
 	d.problems = []problem.Problem{}
 	if d.client.Get(ctx, "/v1/agent/problems", nil, &d.problems) != nil {
 		return // older agents and Consul lack the endpoint, and the other requests report any other failure
 	}
-	for _, p := range d.problems {
-		if p.CausedBy == "" {
-			d.note("%s\n       %s", describeProblem(p), p.Advice)
-		}
+	where := ""
+	if d.datacenter != "" {
+		where = "on this agent, not in " + d.datacenter + ": "
 	}
+	for _, p := range d.problems {
+		hasError := func(text string) bool { return strings.Contains(strings.Join(strings.Fields(text), " "), p.Error) }
+		if p.CausedBy != "" || d.noted(p) || slices.Contains(d.explained, p.Code) || slices.ContainsFunc(expected, hasError) {
+			continue
+		}
+		d.notes = append(d.notes, p)
+		d.note("%s%s\n       %s", where, describeProblem(p), p.Advice)
+	}
+}
+
+func (d *diagnosis) noted(p problem.Problem) bool {
+	return slices.ContainsFunc(d.notes, func(n problem.Problem) bool { return n.Code == p.Code && n.Subject == p.Subject })
+}
+
+// cause returns a sentence for a finding that p explains. It does not repeat the error of a note.
+func (d *diagnosis) cause(p problem.Problem) string {
+	if d.noted(p) {
+		return fmt.Sprintf("The cause is in the note on %s above.", p.Code)
+	}
+	return "Cause: " + describeProblem(p) + "\n" + p.Advice
 }
 
 // problem returns the agent's first problem with one of the codes.
