@@ -246,6 +246,9 @@ func (a *admission) NotifyAlive(n *memberlist.Node) error {
 		a.isolateIfForeign(n.Name, claim)
 		return err
 	}
+	if n.Name == a.name && a.self.addr.IsValid() && claim.addr != a.self.addr { // not in admit: pings would carry gossip to a refused agent
+		a.suspectDuplicate(claim.addr)
+	}
 	if a.refusesDatacenter != nil && a.refusesDatacenter(claim.datacenter) { // not in admit: it must not fail the join of a third datacenter
 		return errRetired
 	}
@@ -270,9 +273,6 @@ func (a *admission) admit(n *memberlist.Node) (peer, error) {
 	claim := peerOf(netip.AddrPortFrom(addrOf(n.Addr), n.Port), tags)
 	if !claim.addr.Addr().IsValid() {
 		return claim, fmt.Errorf("member %q has an invalid address length of %d bytes", n.Name, len(n.Addr))
-	}
-	if n.Name == a.name && a.self.addr.IsValid() && claim.addr != a.self.addr {
-		a.suspectDuplicate(claim.addr)
 	}
 	// The remaining checks skip this agent, and members that are neither Consul nor Lictor agents.
 	if !recognized || n.Name == a.name {

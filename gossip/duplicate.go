@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"time"
 
@@ -23,7 +24,8 @@ import (
 const (
 	duplicateNoticeType = 200 // not a type of serf's, which logs and ignores it
 	duplicateInterval   = 3 * time.Second
-	duplicateMisses     = 3 // consecutive checks without a response, after which a duplicate has stopped
+	noticeInterval      = time.Minute // Consul and older agents log a warning for each notice
+	duplicateMisses     = 3           // consecutive checks without a response, after which a duplicate has stopped
 )
 
 // suspectDuplicate schedules a check of an address, unless another one is waiting.
@@ -49,14 +51,28 @@ func (p *Pool) watchDuplicates(in *instance) {
 func (p *Pool) watchDuplicate(in *instance, addr netip.AddrPort) {
 	defer p.cfg.Problems.Forget(problem.DuplicateNode)
 	name, own := p.cfg.memberName(), p.admission.advertised()
+	var notified time.Time
 	for tries := 1; tries > 0 && retry.Sleep(in.ctx, duplicateInterval) == nil; {
-		if found, _ := in.transport.pingClone(in.serf, name, addr, true); !found { // only an inbound check can fail
+		if !in.hasDuplicate(name, addr) {
 			tries--
 			continue
 		}
 		tries = duplicateMisses
 		p.cfg.Problems.Report(problem.DuplicateNode, addr.String(), fmt.Errorf("this agent at %s and the agent at %s both respond as %q", own, addr, name))
-		notice := msgp.AppendString([]byte{duplicateNoticeType}, own)
-		_ = in.serf.Memberlist().SendToAddress(memberlist.Address{Addr: addr.String(), Name: name}, notice) // repeated after the next check
+		if time.Since(notified) >= noticeInterval {
+			notified = time.Now()
+			notice := msgp.AppendString([]byte{duplicateNoticeType}, own)
+			_ = in.serf.Memberlist().SendToAddress(memberlist.Address{Addr: addr.String(), Name: name}, notice) // it is repeated
+		}
 	}
+}
+
+// hasDuplicate reports whether another agent responds to name at addr. Inbound joins can fail during a clone check, so a silent
+// address does not get one.
+func (in *instance) hasDuplicate(name string, addr netip.AddrPort) bool {
+	if _, err := in.serf.Memberlist().Ping(name, net.UDPAddrFromAddrPort(addr)); err != nil {
+		return false
+	}
+	found, _ := in.transport.pingClone(in.serf, name, addr, true) // only an inbound check can fail
+	return found
 }
