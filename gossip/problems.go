@@ -44,12 +44,13 @@ func (c *repeatCounter) add(key string) bool {
 type problemReporter struct {
 	tracker                  *problem.Tracker
 	advertised               func() string
+	server                   bool
 	udp, suspected, flapping repeatCounter
 }
 
 func newProblemReporter(cfg *Config, a *admission) *problemReporter {
 	probe := cfg.Tuning.ProbeInterval
-	return &problemReporter{tracker: cfg.Problems, advertised: a.advertised,
+	return &problemReporter{tracker: cfg.Problems, advertised: a.advertised, server: cfg.Tags.Server,
 		udp:       repeatCounter{need: 5, window: 20 * probe},
 		suspected: repeatCounter{need: 3, window: 5 * time.Minute},
 		flapping:  repeatCounter{need: 3, window: 300 * probe, gap: 30 * probe}} // one failure keeps a member suspect for less than the gap
@@ -96,8 +97,9 @@ func (r *problemReporter) observeEvent(e Event) {
 	}
 }
 
+// memberFailed reports only on servers, or one laptop would make every agent of a large pool warn.
 func (r *problemReporter) memberFailed(name string, err error) {
-	if r.flapping.add(name) {
+	if r.server && r.flapping.add(name) {
 		r.tracker.Report(problem.MemberFlapping, name, err)
 	}
 }

@@ -83,10 +83,13 @@ func TestBlockedUDPIsReported(t *testing.T) {
 
 func TestUnreachableAdvertiseAddressIsReported(t *testing.T) {
 	simulate(t, func(s *sim) {
-		a, b := s.tracked(1, nil), s.tracked(2, func(c *Config) { c.AdvertiseAddr = "172.17.0.1" })
+		a, b := s.tracked(1, server("one")), s.tracked(2, func(c *Config) { c.AdvertiseAddr = "172.17.0.1" })
+		client := s.tracked(3, nil)
+		s.join(client, 1)
 		s.join(b, 1)
 		s.until(3*time.Minute, "the agent's report", func() bool { return reports(b, problem.AgentSuspected, "advertises 172.17.0.1:8301") })
 		s.until(3*time.Minute, "the other's report", func() bool { return reports(a, problem.MemberFlapping, "172.17.0.1:8301") })
+		s.requireNoProblems(3*time.Minute, client)
 	})
 }
 
@@ -113,11 +116,32 @@ func TestCloneThatJoinedIsReportedOnBothHosts(t *testing.T) {
 	}
 }
 
+// Pings carry gossip, so a check for a duplicate would let a refused agent into the pool.
+func TestAgentWithATakenNameStaysAlone(t *testing.T) {
+	simulate(t, func(s *sim) {
+		s.tracked(1, nil)
+		s.join(s.tracked(2, nil), 1)
+		refused := s.tracked(3, func(c *Config) { c.NodeName = "node2" })
+		if _, err := refused.Join(context.Background(), []string{simAddr(1).String()}); err == nil {
+			s.t.Fatal("joined")
+		}
+		for host := 4; host < 10; host++ {
+			s.join(s.start(host, nil), 2)
+			if time.Sleep(2900 * time.Millisecond); len(refused.Members()) != 1 {
+				s.t.Fatalf("the refused agent lists %d members", len(refused.Members()))
+			}
+		}
+		if reports(refused, problem.DuplicateNode, "") {
+			s.t.Error("the refused agent pings the member")
+		}
+	})
+}
+
 func TestRestartsAndFailuresAreNoProblem(t *testing.T) {
 	for _, host := range []int{3, 9} { // the old address, and a new one
 		for _, absent := range []time.Duration{0, 4 * time.Second, 14 * time.Second, 5 * time.Minute} {
 			simulate(t, func(s *sim) {
-				a, b := s.tracked(1, nil), s.tracked(2, nil)
+				a, b := s.tracked(1, server("one")), s.tracked(2, nil)
 				s.join(b, 1)
 				s.join(s.start(3, nil), 1)
 				s.requireNoProblems(10*time.Second, a, b)
