@@ -20,12 +20,16 @@ var defaultPorts = map[int]string{8300: "server RPC", 8301: "LAN gossip", 8302: 
 	8502: "gRPC", 8503: "gRPC", 8600: "DNS"}
 
 // wrongPort describes the first address that has the default port of another protocol, or returns nil. A join there fails with a
-// misleading error, such as one about encryption.
-func wrongPort(addresses []string, own netip.AddrPort) error {
+// misleading error, such as one about encryption. Members can have different gossip ports, so the pool's default is never wrong.
+func wrongPort(addresses []string, own netip.AddrPort, lan bool) error {
+	standard := 8302
+	if lan {
+		standard = 8301
+	}
 	for _, address := range addresses {
 		i := strings.LastIndexByte(address, ':')
 		port, _ := strconv.Atoi(address[i+1:])
-		if protocol := defaultPorts[port]; i >= 0 && protocol != "" && port != int(own.Port()) {
+		if protocol := defaultPorts[port]; i >= 0 && protocol != "" && port != standard && port != int(own.Port()) {
 			return fmt.Errorf("%s has the default port of %s, but this agent's gossip port is %d", address, protocol, own.Port())
 		}
 	}
@@ -62,7 +66,7 @@ func (l *Loop) reportFailure(addresses []string, err error) problem.Code {
 		code, other = other, code
 	}
 	l.cfg.Problems.Report(other, l.cfg.Key, nil)
-	l.cfg.Problems.Report(code, l.cfg.Key, errors.Join(wrongPort(addresses, l.cfg.Pool.Addr()), err))
+	l.cfg.Problems.Report(code, l.cfg.Key, errors.Join(wrongPort(addresses, l.cfg.Pool.Addr(), l.isLAN()), err))
 	if alone {
 		retry.Wake(l.alone)
 	}
