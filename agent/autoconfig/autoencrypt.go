@@ -86,13 +86,13 @@ func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.R
 		granted, err := ac.requestCert(ctx, pool, route)
 		if err != nil {
 			if !errors.Is(err, router.ErrNoServers) && ctx.Err() == nil {
-				ac.cfg.Problems.Report(problem.CredentialRequestFailed, "auto_encrypt", err)
+				ac.report("auto_encrypt", err)
 				ac.cfg.Log.Warn("auto_encrypt: certificate request failed", "error", err, problem.Attribute, string(problem.CredentialRequestFailed))
 			}
 			retry.Wait(ctx, changed, backoff.Next())
 			continue
 		}
-		ac.cfg.Problems.Forget(problem.CredentialRequestFailed)
+		ac.report("auto_encrypt", nil)
 		backoff.Reset()
 		ac.install(granted)
 		leaf := granted.Pair.Leaf

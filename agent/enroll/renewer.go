@@ -182,6 +182,9 @@ func (r *Renewer) reportRenewal(err error) problem.Code {
 	if isRefusal(err) {
 		code, other = other, code
 	}
+	if isLimited(err) { // normal while a large cluster renews after a CA rotation
+		err = nil
+	}
 	r.cfg.Problems.Forget(other)
 	r.cfg.Problems.Report(code, "enrollment", err)
 	return code

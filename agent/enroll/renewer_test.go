@@ -2,11 +2,13 @@ package enroll
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"testing"
 	"time"
 
 	"lictor/gossip"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/rpc"
 )
 
@@ -26,5 +28,31 @@ func TestRateLimitedRenewalDialsNoOtherServer(t *testing.T) {
 	r.notAfter.Store(new(time.Now().Add(time.Hour)))
 	if _, _, err := r.request(t.Context(), h.state.Load()); rpc.CodeOf(err) != rpc.Limited {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestRenewerReportsProblems(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	tracker := problem.NewTracker(log, problem.Kinds())
+	defer tracker.Stop()
+	r := &Renewer{cfg: RenewerConfig{Log: log, Problems: tracker}, problems: map[string]bool{}}
+	for i, step := range []struct {
+		renewal, save error
+		want          problem.Code
+	}{
+		{net.ErrClosed, nil, problem.CredentialRequestFailed},
+		{rpc.Errorf(rpc.PermissionDenied, "removed"), nil, problem.EnrollmentRefused},
+		{nil, net.ErrClosed, problem.CredentialUpdateFailed},
+		{rpc.Errorf(rpc.Limited, "too many enrollment requests"), nil, ""},
+	} {
+		r.reportRenewal(step.renewal)
+		r.report("failed to save", step.save)
+		var got problem.Code
+		for _, p := range tracker.List() {
+			got += p.Code
+		}
+		if got != step.want {
+			t.Errorf("step %d: got %q, want %q", i, got, step.want)
+		}
 	}
 }
