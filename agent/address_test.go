@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/gossip"
+	"lictor/internal/foundation/problem"
 )
 
 func TestAwaitAddress(t *testing.T) {
@@ -59,10 +61,15 @@ func TestAddressMonitor(t *testing.T) {
 		log := &logBuffer{}
 		m := newAddressMonitor(slog.New(slog.NewTextHandler(log, nil)), &config.Endpoints{Advertise: ip(row.advertise), Bind: ip(row.bind)}, false,
 			func() []gossip.Member { return []gossip.Member{{Addr: ip("10.0.0.1"), Status: gossip.StatusAlive}} })
+		m.tracker = problem.NewTracker(m.log, problem.Kinds())
+		t.Cleanup(m.tracker.Stop)
 		for _, step := range [][2]string{{"10.0.0.1", "<nil>"}, {"10.0.0.2", row.want}, {"10.0.0.1", "<nil>"}} {
 			m.observe([]netip.Addr{ip("127.0.0.1"), ip(step[0])})
 			if got := fmt.Sprint(m.err()); !strings.Contains(got, step[1]) {
 				t.Errorf("%s, host at %s: got %q, want %q", row.name, step[0], got, step[1])
+			}
+			if got := cmp.Or(m.tracker.LastError(problem.AddressUnusable), "<nil>"); got != fmt.Sprint(m.err()) {
+				t.Errorf("%s, host at %s: the problem is %q, want %v", row.name, step[0], got, m.err())
 			}
 			if m.err() == nil {
 				continue
