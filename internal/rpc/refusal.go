@@ -1,16 +1,14 @@
 package rpc
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
-	"os"
 
 	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/sys/socket"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 var errTooManyConns = errors.New("client exceeds limits.rpc_max_conns_per_client")
@@ -39,15 +37,9 @@ func (m *Mux) warnRefused(from net.Addr, reason error) {
 
 // reportHandshake reports a failed handshake, unless the peer only disconnected or stayed silent, as a load balancer's probe does.
 func (m *Mux) reportHandshake(from net.Addr, err error) {
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op != "remote error" && op.Op != "local error" { // those are TLS alerts
-		return
+	if tlsconfig.ExplainRefusal(err) != nil {
+		m.limits.Problems.Refuse(problem.RPCHandshakeFailed, socket.HostOf(from), err)
 	}
-	for _, ended := range []error{io.EOF, io.ErrUnexpectedEOF, io.ErrClosedPipe, net.ErrClosed, os.ErrDeadlineExceeded, context.DeadlineExceeded, context.Canceled} {
-		if errors.Is(err, ended) {
-			return
-		}
-	}
-	m.limits.Problems.Refuse(problem.RPCHandshakeFailed, socket.HostOf(from), err)
 }
 
 // unknownProtocol returns errProtocol with what the protocol byte reveals about the peer.
