@@ -76,7 +76,9 @@ func (a *Agent) applyReload(ctx context.Context) (needRestart []string, err erro
 	}
 	before := a.transport.tlsRequirements()
 	if err := a.transport.certs.Install(certs); err != nil {
-		a.transport.reloadErr.Store(&err)
+		if len(a.transport.certs.Paths()) > 0 { // otherwise no poll would end the problem
+			a.transport.reloadErr.Store(&err)
+		}
 		a.restoreAuditSinks()
 		return nil, fmt.Errorf("certificates: %w", err)
 	}

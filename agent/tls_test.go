@@ -19,6 +19,7 @@ import (
 
 	"lictor/agent/server"
 	"lictor/gossip"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
 )
@@ -296,10 +297,27 @@ func TestCertificatesAreReplaced(t *testing.T) {
 		t.Errorf("reload with an invalid certificate: %v", err)
 	}
 	expect(serial)
+	s.eventually("the failed reload is a problem", func() bool { return s.Problems.LastError(problem.CertificateReloadFailed) != "" })
 
 	serial = v.install("server")
 	s.eventually("the new certificate is in use without a reload", func() bool { return serials()[0] == serial })
 	expect(serial)
+	s.eventually("the problem has ended", func() bool { return s.Problems.LastError(problem.CertificateReloadFailed) == "" })
+}
+
+// An agent without TLS files polls none, so nothing would end the problem once the configuration is reverted.
+func TestRefusedReloadWithoutTLSIsNoProblem(t *testing.T) {
+	s := start(t, t.TempDir())
+	v := newTestCerts(t)
+	v.write("cert.pem", []byte("nothing of use"))
+	s.configure(v.hcl())
+	if err := s.Reload(); err == nil || !strings.Contains(err.Error(), "cert_file") {
+		t.Fatalf("reload with an invalid certificate: %v", err)
+	}
+	s.transport.reportCerts()
+	if got := s.Problems.LastError(problem.CertificateReloadFailed); got != "" {
+		t.Errorf("the problem remains: %s", got)
+	}
 }
 
 // presented returns the serial number of the certificate that the agent presents on outbound connections.
@@ -361,6 +379,26 @@ func TestCertificateExpiryWarning(t *testing.T) {
 	}
 	if got := s.get("/v1/agent/metrics"); !strings.Contains(got, "agent.tls.cert.expiry") {
 		t.Errorf("no metric in %s", got)
+	}
+}
+
+func TestExpiredCertificateIsAProblemUntilItIsReplaced(t *testing.T) {
+	v := newTestCerts(t)
+	l := tlsconfig.AgentLeaf("server", "dc1", "consul")
+	l.Valid = time.Second
+	pair := must(tlsconfig.Issue(v.ca, l))
+	v.write("cert.pem", pair.Cert)
+	v.write("key.pem", pair.Key)
+	s, _ := startSecure(t, v)
+	s.eventually("the expiry is reported and logged", func() bool {
+		return strings.Contains(s.Problems.LastError(problem.CertificateInvalid), "expired at") && strings.Contains(s.log.String(), "certificate has expired")
+	})
+	v.install("server")
+	if err := s.Reload(); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.Problems.LastError(problem.CertificateInvalid); got != "" {
+		t.Errorf("the problem remains: %s", got)
 	}
 }
 
