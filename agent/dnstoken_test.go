@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/miekg/dns"
+
+	"lictor/internal/foundation/problem"
 )
 
 // The log and check-security explain why DNS finds no service, but only clients that ask for warnings get one.
@@ -22,6 +24,9 @@ func TestMissingDNSTokenIsExplained(t *testing.T) {
 		gauge := regexp.MustCompile(`dns\.token_missing",\s*"Value":\s*(\d)`).FindStringSubmatch(s.must("GET", "/v1/agent/metrics", ""))
 		if gauge == nil || (gauge[1] == "1") != (c.want != "") {
 			t.Errorf("with the token %q, the gauge is %q", c.secret, gauge)
+		}
+		if got := s.Problems.LastError(problem.DNSTokenMissing); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("with the token %q, the problem is %q", c.secret, got)
 		}
 		report := s.must("GET", "/v1/agent/security?warnings", "")
 		if !strings.Contains(report, c.want) || strings.Contains(report, "acl.tokens.dns") != (c.want != "") {

@@ -71,6 +71,16 @@ func TestProblemsAreReadableWithoutServers(t *testing.T) {
 	}
 }
 
+func TestUnreachableIdentityProviderIsAProblem(t *testing.T) {
+	s := newACLAgent(t)
+	s.must("PUT", "/v1/acl/auth-method", fmt.Sprintf(`{"Name": "ci", "Type": "jwt", "Config": {"JWKSURL": "https://127.0.0.1:%d/keys"}}`, freePort(t)))
+	const bearer = "eyJhbGciOiJSUzI1NiJ9.e30.c2lnbmF0dXJl"
+	_, body := s.call("POST", "/v1/acl/login", `{"AuthMethod": "ci", "BearerToken": "`+bearer+`"}`)
+	if got := s.Problems.LastError(problem.IdentityProviderFailed); !strings.Contains(got, "127.0.0.1") || strings.Contains(got, bearer) {
+		t.Errorf("the problem is %q after the response %s", got, body)
+	}
+}
+
 func TestProblemAndStartTimeGauges(t *testing.T) {
 	before := time.Now().Unix()
 	c := startWithoutServers(t)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/test/kit/adsclient"
 )
@@ -123,5 +124,8 @@ func TestUnavailableGRPCPortsAreNotAdvertised(t *testing.T) {
 	}
 	if second.pools.tags().Ports.GRPC != 0 || strings.Count(second.log.String(), "failed to open gRPC listener") != 2 {
 		t.Error("want two warnings and no gossip tag")
+	}
+	if got := second.Problems.LastError(problem.GRPCListenFailed); !strings.Contains(got, "grpc") {
+		t.Errorf("the problem is %q", got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/test/kit/fakenet"
 	"lictor/internal/test/kit/tier"
 )
@@ -79,7 +80,9 @@ func TestDeadFirstRecursor(t *testing.T) {
 	var log bytes.Buffer
 	settings := Defaults()
 	settings.Recursors, settings.RecursorTimeout = []string{first, second}, time.Second
-	s := New(Config{Settings: settings, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
+	defer problems.Stop()
+	s := New(Config{Settings: settings, Log: slog.New(slog.NewTextHandler(&log, nil)), Problems: problems})
 	defer s.Stop()
 	ask := func() {
 		t.Helper()
@@ -100,6 +103,9 @@ func TestDeadFirstRecursor(t *testing.T) {
 	if strings.Count(log.String(), "recursor="+first) != 1 {
 		t.Errorf("the log does not name the dead recursor once:\n%s", &log)
 	}
+	if all := problems.List(); len(all) != 1 || all[0].Code != problem.RecursorFailed || all[0].Subject != first {
+		t.Errorf("the problems are %+v, want only the dead recursor", all)
+	}
 
 	s.recursing <- struct{}{}
 	dead.Store(false)
@@ -107,6 +113,9 @@ func TestDeadFirstRecursor(t *testing.T) {
 	before := secondQueries.Load()
 	if ask(); secondQueries.Load() != before {
 		t.Error("the recovered recursor is not used under load")
+	}
+	if got := problems.LastError(problem.RecursorFailed); got != "" {
+		t.Errorf("the problem remains: %s", got)
 	}
 
 	dead.Store(true)

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"lictor/internal/foundation/logging"
+	"lictor/internal/foundation/problem"
 )
 
 func file(path string) Sink {
@@ -98,7 +99,11 @@ func TestSinkThatFails(t *testing.T) {
 	}
 	var text bytes.Buffer
 	var lost, written atomic.Int64
-	l := New(Config{Log: slog.New(slog.NewTextHandler(&text, nil)), Lost: func() { lost.Add(1) }, Written: func() { written.Add(1) }})
+	problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
+	defer problems.Stop()
+	var reported string // before Stop ends the problem
+	l := New(Config{Log: slog.New(slog.NewTextHandler(&text, nil)), Problems: problems, Written: func() { written.Add(1) },
+		Lost: func() { lost.Add(1); reported = problems.LastError(problem.AuditFailed) }})
 	if err := l.Reload(t.Context(), []Sink{file("/dev/full")}); err != nil {
 		t.Fatal(err)
 	}
@@ -108,6 +113,9 @@ func TestSinkThatFails(t *testing.T) {
 	l.Stop()
 	if lost.Load() != 10 || written.Load() != 0 || strings.Count(text.String(), "failed to write audit log") != 1 {
 		t.Errorf("%d lost, %d written\n%s", lost.Load(), written.Load(), &text)
+	}
+	if left := problems.List(); !strings.Contains(reported, "no space") || len(left) > 0 {
+		t.Errorf("reported %q, and %+v remains after the sink was closed", reported, left)
 	}
 }
 

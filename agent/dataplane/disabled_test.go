@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"lictor/internal/foundation/problem"
 )
 
 // registeredStreams collects the methods of all services.
@@ -28,7 +30,8 @@ func TestRefusalIsLoggedOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		var plain, secure registeredStreams
-		RegisterDisabled(slog.New(slog.NewTextHandler(&log, nil)), nil, &plain, &secure)
+		problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
+		RegisterDisabled(slog.New(slog.NewTextHandler(&log, nil)), problems, &plain, &secure)
 		for minute := 1; minute <= 2; minute++ {
 			for _, method := range append(plain, secure...) {
 				if err := method.Handler(nil, refusedStream{}); status.Code(err) != codes.Unimplemented {
@@ -37,6 +40,9 @@ func TestRefusalIsLoggedOnceAMinute(t *testing.T) {
 			}
 			if text := log.String(); strings.Count(text, "level=WARN") != minute || !strings.Contains(text, "connect.enable_dataplane") {
 				t.Fatalf("the log in minute %d: %q", minute, text)
+			}
+			if got := problems.LastError(problem.DataplaneDisabled); !strings.Contains(got, "connect.enable_dataplane") {
+				t.Errorf("the problem is %q", got)
 			}
 			time.Sleep(time.Minute)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -119,6 +120,7 @@ func TestRenewal(t *testing.T) {
 func TestServersUnreachable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k, s := newCache(t)
+		k.Problems = problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
 		errDown := errors.New("no servers")
 		first := k.mustLeaf(t, "web", 0)
 		s.fail.Store(&errDown)
@@ -131,6 +133,9 @@ func TestServersUnreachable(t *testing.T) {
 		}
 		if n := s.calls.Load() - before; n != 1 {
 			t.Errorf("%d signing requests, want 1", n)
+		}
+		if got := k.Problems.LastError(problem.LeafRenewalFailed); got != errDown.Error() {
+			t.Errorf("the problem is %q", got)
 		}
 		time.Sleep(2 * time.Hour)
 		if _, err := k.Leaf(t.Context(), &view.Options{}, "web"); !errors.Is(err, errDown) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"lictor/internal/foundation/linger"
+	"lictor/internal/foundation/problem"
 )
 
 const refused, oneRequest, keepAlive = "refused", "one request", "keep-alive"
@@ -59,7 +60,9 @@ func expectAdmission(t *testing.T, c *ConnLimiter, when, want string) {
 
 func TestOnlyBusyConnectionsCauseRefusals(t *testing.T) {
 	var log bytes.Buffer
-	c := NewConnLimiter(1, slog.New(slog.NewTextHandler(&log, nil)), nil)
+	problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
+	defer problems.Stop()
+	c := NewConnLimiter(1, slog.New(slog.NewTextHandler(&log, nil)), problems)
 	expectAdmission(t, c, "below the limit", keepAlive)
 	if log.Len() > 0 {
 		t.Errorf("below the limit: logged %s", &log)
@@ -80,6 +83,9 @@ func TestOnlyBusyConnectionsCauseRefusals(t *testing.T) {
 	expectAdmission(t, c, "after the write", keepAlive)
 	if first.MustClose() || len(c.conns)+len(c.addresses) > 0 {
 		t.Errorf("MustClose = %t, and %v and %v are left", first.MustClose(), c.conns, c.addresses)
+	}
+	if got := problems.LastError(problem.ConnectionLimit); !strings.Contains(got, "http_max_conns_per_client is 1") {
+		t.Errorf("the problem is %q", got)
 	}
 	for _, message := range []string{"refused an HTTP connection", "limited an HTTP connection", "from=pipe limit=1 problem=connection_limit\ntime"} {
 		if strings.Count(log.String(), message) != 1 {

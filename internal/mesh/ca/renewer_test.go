@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/mesh/ca"
@@ -164,12 +165,17 @@ func TestSecondaryAwaitsPrimary(t *testing.T) {
 		primary, secondary := newPrimary(t, nil), newDatacenter(t, "dc1")
 		b, err := ca.ParseBootstrap(nil)
 		noError(t, err)
+		problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
 		run := func(d time.Duration) string {
 			var log strings.Builder
 			ctx, cancel := context.WithTimeout(t.Context(), d)
 			defer cancel()
 			logger := slog.New(slog.NewTextHandler(&log, nil))
-			(&ca.Renewer{CA: secondary.ca, Bootstrap: b, Primary: primary, Supported: secondary.supported, Logger: logger, AwaitPrimary: true}).Run(ctx)
+			(&ca.Renewer{CA: secondary.ca, Bootstrap: b, Primary: primary, Supported: secondary.supported, Logger: logger, Problems: problems,
+				AwaitPrimary: true}).Run(ctx)
+			if got := problems.LastError(problem.CAFailed); got != "" {
+				t.Errorf("the problem remains: %s", got)
+			}
 			return log.String()
 		}
 		primary.down.Store(true)
@@ -180,7 +186,17 @@ func TestSecondaryAwaitsPrimary(t *testing.T) {
 			t.Fatalf("the secondary has a CA without its primary: %v, %v", secondary.roots(), err)
 		}
 
-		time.AfterFunc(time.Minute, func() { primary.down.Store(false) })
+		time.AfterFunc(time.Minute, func() {
+			if got := problems.LastError(problem.CAFailed); !strings.Contains(got, "unreachable") {
+				t.Errorf("the problem is %q", got)
+			}
+			primary.down.Store(false)
+		})
+		time.AfterFunc(time.Minute+9*time.Second, func() {
+			if got := problems.LastError(problem.CAFailed); got != "" {
+				t.Errorf("the problem remains: %s", got)
+			}
+		})
 		run(time.Minute + 10*time.Second)
 		noError(t, verifyLeaf(secondary.leaf(), primary.roots()))
 

@@ -3,8 +3,10 @@ package proxystate
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/problem"
 )
 
 var newToken = Identity{Token: "new", Presented: true}
@@ -120,6 +122,19 @@ func TestInboundTrafficIsDeniedWithoutAUsableToken(t *testing.T) {
 			p.expect(closed)
 			c.deleteOldToken()
 			p.expect(allowed)
+		}
+	})
+}
+
+func TestDeniedReadIsAProblemUntilTheTokenIsCorrected(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.connect(Identity{Token: "old", Presented: true}).expect(allowed)
+		for _, rules := range []string{webIdentity, readNodes, webIdentity} {
+			c.update(func() { c.tokens["old"] = rules })
+			time.Sleep(2 * time.Minute)
+			if got := c.manager.Problems.LastError(problem.ProxyReadFailed); (got == "") != (rules == webIdentity) {
+				c.Errorf("with the rules %s, the problem is %q", rules, got)
+			}
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/discoverychain"
@@ -71,7 +72,8 @@ func newCluster(t *testing.T) *cluster {
 	view.Handle(views, configentry.MatchQuery, c.entries.Match)
 	view.Handle(views, discoverychain.Query, discoverychain.Service{Datacenter: "dc1"}.Get)
 	c.manager = NewManager(Options{Views: views, Log: slog.New(slog.NewTextHandler(&c.logged, nil)), Local: c.local, Leaf: c.leaf,
-		DefaultToken: func() string { return "" }, Node: "n", Datacenter: "dc1", Agents: c.agents})
+		DefaultToken: func() string { return "" }, Node: "n", Datacenter: "dc1", Agents: c.agents,
+		Problems: problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())})
 	t.Cleanup(func() { c.manager.Wait(); views.Stop() })
 	c.intend("allow")
 	c.addSidecar("db", "n1")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/peering"
 )
 
@@ -116,6 +117,9 @@ func TestPeeringResyncsAfterCutRestartAndRestore(t *testing.T) {
 			to.awaitImported("n1")
 			a.Heal()
 			to.awaitImported("n2")
+			if got := b.Leader().Problems.LastError(problem.PeeringFailed); got != "" {
+				a.Errorf("the problem remains: %s", got)
+			}
 
 			to.atLeader("PUT", "/v1/snapshot", importer)
 			to.awaitImported("n2")
@@ -205,6 +209,10 @@ func TestPeeringTokenWorksOnce(t *testing.T) {
 		a.Sleep(20 * time.Second)
 		dialers[winner].awaitPeering(peering.Failing)
 		dialers[winner].awaitImported()
+		failed, refused := dialers[winner].Leader().Problems.LastError(problem.PeeringFailed), a.Leader().Problems.LastError(problem.PeeringRefused)
+		if failed == "" || refused == "" {
+			a.Errorf("with a revoked secret, the dialer reports %q and the acceptor %q", failed, refused)
+		}
 
 		var fields struct{ EstablishmentSecret string }
 		if err := json.NewDecoder(base64.NewDecoder(base64.StdEncoding, strings.NewReader(token))).Decode(&fields); err != nil {
