@@ -38,8 +38,9 @@ func gossipRows() []row {
 			name: "rejoin without retry_join",
 			stage: func(s *site) (*host, func()) {
 				server, client := s.server(1, key).ready(), s.client(2, key).ready()
-				undo := server.drop("-s 10.0.0.2")
-				return client.start(object{"retry_join": []string{}}), undo
+				// In both directions, or the server's gossip would tell the client of it, and end the rejoin.
+				undoIn, undoOut := server.drop("-s 10.0.0.2"), client.drop("-s 10.0.0.1")
+				return client.start(object{"retry_join": []string{}}), func() { undoIn(); undoOut() }
 			},
 			code: problem.JoinFailed, cause: "failed to join 10.0.0.1:8301",
 		}, {
@@ -62,7 +63,7 @@ func gossipRows() []row {
 				h, other := s.server(1, object{"bootstrap_expect": 2}), s.server(2, object{"bootstrap_expect": 3})
 				return h, func() { other.start(object{"bootstrap_expect": 2}) }
 			},
-			code: problem.BootstrapFailed, cause: "has bootstrap_expect = 3", command: leader,
+			code: problem.BootstrapFailed, cause: "has bootstrap_expect = 3", command: leader, never: "raft recover",
 		}, {
 			name:  "no server has bootstrap_expect",
 			stage: func(s *site) (*host, func()) { return s.server(1, object{"bootstrap_expect": 0}), nil },
