@@ -37,6 +37,7 @@ package manual
 func ProductionPages() []string {
 	return []string{
 		"docs/operations/production.md",
+		"docs/operations/plain-cluster.md",
 		"docs/operations/servers.md",
 		"docs/operations/rotation.md",
 		"docs/operations/upgrade.md",
