@@ -38,7 +38,7 @@ e2e-gossip-scale: ## run a 1,000-member gossip pool and a WAN of 20 datacenters,
 	$(E2E) -timeout 60m -run TestScale ./gossip
 e2e-grpcxds: build ## run random intentions and discovery chains through grpc-go's xDS client and the built-in proxy; SEEDS=N sets how many
 	$(E2E) -parallel 4 ./internal/test/e2e/grpcxds $(if $(SEEDS),-timeout 0 -seeds $(SEEDS))
-e2e-guides: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, envoy, ip, jq and python3
+e2e-guides: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, envoy, ip, jq, python3 and zsh
 	$(E2E) -parallel 4 -run 'Shell|(Pages|Demonstrations)/($(or $(value RUN),.))' ./internal/test/e2e/guides
 e2e-kubernetes: build build-k8s $(call released,$(K8S_RELEASES)) $(RELEASED_K8S) $(RELEASED_CHARTS) ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/e2e/kubernetes
 	$(E2E) -parallel 8 -timeout $(if $(KEEP),0,20m) ./internal/test/e2e/kubernetes $(if $(KEEP),-keep)

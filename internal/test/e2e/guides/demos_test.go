@@ -13,12 +13,11 @@ import (
 
 var (
 	// A row of a demonstration's table has an agent's web UI, DNS port and process ID.
-	agentRow = regexp.MustCompile(`(?m)/ui/ +(\d+) +\d+$`)
-	// The suggestions to kill an agent are left out.
+	agentRow         = regexp.MustCompile(`(?m)/ui/ +(\d+) +\d+$`)
 	suggestedCommand = regexp.MustCompile(`(?m)^  (export|dig|/\S+/lictor) .*$`)
 )
 
-// TestDemonstrations follows the output of each demonstration. README.md covers make run.
+// TestDemonstrations follows the output of each demonstration in zsh. README.md covers make run.
 func TestDemonstrations(t *testing.T) {
 	repo, err := filepath.Abs("../../../..")
 	if err != nil {
@@ -27,7 +26,7 @@ func TestDemonstrations(t *testing.T) {
 	for target, want := range map[string]struct{ addresses, dnsPorts int }{"cluster": {4, 4}, "federation": {4, 4}, "mesh": {1, 0}} {
 		t.Run("make-"+target, func(t *testing.T) {
 			t.Parallel()
-			s := startShell(t, repo)
+			s := startZsh(t, repo)
 			follow := func(text string) {
 				page, err := manual.Parse("make "+target, text)
 				if err != nil {

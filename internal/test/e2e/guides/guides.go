@@ -3,7 +3,7 @@
 //
 // It covers README.md, every page in docs/guides, and any other page in docs that has a directive, except those of the production suite.
 // Each page gets one bash, its own network and process namespaces, and a temporary directory with links to bin/lictor, Makefile, dist and docs.
-// The binary is also in PATH, and make does not rebuild it.
+// The binary is also in PATH, and make does not rebuild it. README.md and getting-started.md also run in an interactive zsh.
 //
 // Package manual describes the code blocks, the directives and the comparison. In a condition, "ready [PORT]" succeeds once the
 // agent on that HTTP port has a leader and a server is in the catalog, and "opens URL" once that address serves a web page.

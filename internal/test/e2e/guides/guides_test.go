@@ -50,23 +50,38 @@ func TestPages(t *testing.T) {
 				}
 			}
 			startShell(t, repo).RunPage(t, parsed)
+			if page == "README.md" || page == "docs/guides/getting-started.md" {
+				t.Run("zsh", func(t *testing.T) { startZsh(t, repo).RunPage(t, parsed) })
+			}
 		})
 	}
 }
 
+// With ACLs, the catalog looks empty without a token, so ready also accepts a denied request.
 const prelude = `
 ip link set lo up || exit
 make() { command make --old-file=build "$@"; }
 opens() { curl -fsS "$1" | grep -i '<!doctype html>'; }
 ready() {
   curl -fsS "localhost:${1:-8500}/v1/agent/ready" || return
-  # With ACLs, the catalog looks empty without a token.
   curl -sS "localhost:${1:-8500}/v1/catalog/service/consul" "localhost:${1:-8500}/v1/agent/self" | grep -qE '"ServiceID": ?"consul"|Permission denied'
 }
 `
 
-// startShell starts a bash in its own network and process namespaces. It is process 1 there, so all its descendants end with it.
+// startShell starts a bash.
 func startShell(t *testing.T, repo string) *manual.Shell {
+	return startIsolated(t, repo, exec.Command("bash"))
+}
+
+// startZsh starts an interactive zsh with the default syntax, as on macOS. It prints no prompts, and does not lower the priority of agents.
+func startZsh(t *testing.T, repo string) *manual.Shell {
+	cmd := exec.Command("zsh", "-i", "--no-rcs", "--no-zle", "--no-monitor", "--no-prompt-cr", "--no-prompt-sp", "--no-bg-nice")
+	cmd.Env = []string{"PS1=", "PS2="}
+	return startIsolated(t, repo, cmd)
+}
+
+// startIsolated starts a shell in its own network and process namespaces. It is process 1 there, so all its descendants end with it.
+func startIsolated(t *testing.T, repo string, cmd *exec.Cmd) *manual.Shell {
 	dir, home := t.TempDir(), t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "bin"), 0o755); err != nil {
 		t.Fatal(err)
@@ -77,14 +92,14 @@ func startShell(t *testing.T, repo string) *manual.Shell {
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.Command("bash")
 	cmd.Dir = dir
-	cmd.Env = []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH") + ":/usr/sbin:/sbin", "HOME=" + home, "TMPDIR=" + home, "TZ=UTC"}
+	cmd.Env = append(cmd.Env, "PATH="+dir+"/bin:"+os.Getenv("PATH")+":/usr/sbin:/sbin", "HOME="+home, "TMPDIR="+home, "TZ=UTC")
 	cmd.Env = append(cmd.Env, "LICTOR_PUBLIC_DIR="+home) // hides an enrolled agent of this host
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
 		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
 		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
+		Setsid:      true, // keeps an interactive shell away from the terminal of the test
 		Pdeathsig:   syscall.SIGKILL,
 	}
 	return manual.StartShell(t, cmd, prelude)
@@ -98,6 +113,18 @@ func TestShellKeepsStateAndReportsAnyFailure(t *testing.T) {
 	}
 	printed, ok := s.Run(t, "false || echo $A; echo 2 >&2")
 	if !ok || printed != "1\n2\n" {
+		t.Errorf("got %q, %v", printed, ok)
+	}
+}
+
+func TestShellOfMacOSRefusesCommentsAndUnmatchedPatterns(t *testing.T) {
+	s := startZsh(t, t.TempDir())
+	for _, text := range []string{"false\ntrue", "false && true", "test a = a # a comment", "echo localhost/v1/kv/a?raw\ntrue"} {
+		if printed, ok := s.Run(t, text); ok {
+			t.Errorf("%q succeeded, and printed %q", text, printed)
+		}
+	}
+	if printed, ok := s.Run(t, "false || echo 1"); !ok || printed != "1\n" {
 		t.Errorf("got %q, %v", printed, ok)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -16,26 +17,28 @@ import (
 // stepTimeout limits one command, which may restart a whole cluster.
 const stepTimeout = 2 * proccluster.Timeout
 
-// prelude prepares the shell. The ERR trap records the failure of any command in a block, without ending the shell.
+// prelude prepares the shell. It keeps curl as quiet as on a terminal. The ERR trap records the failure of any command in a block, without ending the shell.
 const prelude = `
-echo no-progress-meter >"$HOME/.curlrc" # as on a terminal
+echo no-progress-meter >"$HOME/.curlrc"
 printed() { grep -qF -- "$*" "$terminal_output"; }
 trap 'step_failed=1' ERR
 `
 
-// A Shell is the reader's bash. It keeps its variables and working directory between commands, and runs one command at a time.
+// A Shell is the reader's shell. It keeps its variables and working directory between commands, and runs one command at a time.
 type Shell struct {
 	dir     string // the initial working directory
 	scratch string // holds the scripts and their output
 	scripts int
+	typed   bool // commands go to standard input, because a sourced file has the syntax of a script
 	stdin   io.Writer
 	stdout  *os.File
 	results *bufio.Reader // reads stdout
 }
 
-// StartShell starts cmd, which must run bash with a HOME of its own, and gives it the commands in setup. The shell is killed when the test ends.
+// StartShell starts cmd, which must run bash or "zsh -i" with a HOME of its own, and gives it the commands in setup.
+// The shell is killed when the test ends.
 func StartShell(t testing.TB, cmd *exec.Cmd, setup string) *Shell {
-	s := &Shell{dir: cmd.Dir, scratch: t.TempDir()}
+	s := &Shell{dir: cmd.Dir, scratch: t.TempDir(), typed: slices.Contains(cmd.Args, "-i")}
 	stdout, writer, err := os.Pipe()
 	proccluster.Must(t, err)
 	defer writer.Close()
@@ -57,8 +60,10 @@ func StartShell(t testing.TB, cmd *exec.Cmd, setup string) *Shell {
 // Run executes text in the shell. It returns the output, and reports whether every command succeeded.
 func (s *Shell) Run(t testing.TB, text string) (string, bool) {
 	t.Helper()
-	script, output := s.save(t, text)
-	_, err := fmt.Fprintf(s.stdin, "step_failed=0; . %q </dev/null >>%q 2>&1; echo $step_failed\n", script, output)
+	command, output := s.prepare(t, text)
+	// An error of expansion, such as a pattern without a match in zsh, abandons its line without running the trap.
+	const format = "step_failed=0 step_status=1\n%s </dev/null >>%q 2>&1; step_status=$?\necho $((step_failed + step_status))\n"
+	_, err := fmt.Fprintf(s.stdin, format, command, output)
 	proccluster.Must(t, err)
 	proccluster.Must(t, s.stdout.SetReadDeadline(time.Now().Add(stepTimeout)))
 	result, err := s.results.ReadString('\n')
@@ -70,18 +75,21 @@ func (s *Shell) Run(t testing.TB, text string) (string, bool) {
 
 // background starts text in a subshell that the page's own wait command ignores. It returns the path of the output.
 func (s *Shell) background(t testing.TB, text string) string {
-	script, output := s.save(t, text)
-	s.Run(t, fmt.Sprintf("terminal_output=%q; (. %q >>%[1]q 2>&1 &)", output, script))
+	command, output := s.prepare(t, text)
+	s.Run(t, fmt.Sprintf("terminal_output=%q; (%s >>%[1]q 2>&1 &)", output, command))
 	return output
 }
 
-// save writes a new script, and returns its path and a path for its output.
-func (s *Shell) save(t testing.TB, text string) (script, output string) {
+// prepare returns one command that runs text, and a path for its output.
+func (s *Shell) prepare(t testing.TB, text string) (command, output string) {
 	s.scripts++
-	script = filepath.Join(s.scratch, fmt.Sprint("step", s.scripts))
-	proccluster.Must(t, os.WriteFile(script, []byte(text+"\n"), 0o600))
+	script := filepath.Join(s.scratch, fmt.Sprint("step", s.scripts))
 	proccluster.Must(t, os.WriteFile(script+".out", nil, 0o600))
-	return script, script + ".out"
+	if s.typed {
+		return "{\n" + text + "\n}", script + ".out"
+	}
+	proccluster.Must(t, os.WriteFile(script, []byte(text+"\n"), 0o600))
+	return fmt.Sprintf(". %q", script), script + ".out"
 }
 
 func read(t testing.TB, path string) string {

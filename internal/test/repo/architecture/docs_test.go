@@ -21,15 +21,16 @@ var (
 	notInAnchor     = regexp.MustCompile(`[^\pL\pN _-]`)
 )
 
-// A markdownPage holds the relative links of a Markdown file and the anchors of its headings.
+// A markdownPage holds the text of a Markdown file, its relative links and the anchors of its headings.
 type markdownPage struct {
 	links   []string
 	anchors []string
+	text    string
 }
 
 // parseMarkdown skips code, and derives anchors from headings as GitHub does.
 func parseMarkdown(text string) markdownPage {
-	var page markdownPage
+	page := markdownPage{text: text}
 	text = markdownFence.ReplaceAllString(text, "")
 	for _, m := range markdownLink.FindAllStringSubmatch(markdownCode.ReplaceAllString(text, ""), -1) {
 		if !strings.Contains(m[1], ":") {
