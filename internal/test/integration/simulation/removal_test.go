@@ -32,4 +32,19 @@ func (s *simulation) checkRemoval() {
 		s.Errorf("violated: a removed host stays out: %s has new data", removed.Name)
 	}
 	removed.stop(removed.Kill)
+	s.awaitWANDetection(removed)
+}
+
+// maxWANDetection is memberlist's longest suspicion in a small WAN pool, and the probes before it.
+const maxWANDetection = 4 * time.Minute
+
+// awaitWANDetection gives the other datacenter time to drop a removed server. One of its servers can miss the broadcast of the failure,
+// and then gets no confirmation from those that have already pruned the member. The final check of the federation judges the result.
+func (s *simulation) awaitWANDetection(removed *node) {
+	deadline, name := time.Now().Add(maxWANDetection), fmt.Sprintf("%q", removed.Name+"."+removed.dc)
+	for _, n := range s.nodesWhere(func(n *node) bool { return n.dc != removed.dc && n.Cfg.Server.Server }) {
+		for strings.Contains(n.request("GET", "/v1/agent/members?wan=1", "").body, name) && time.Now().Before(deadline) {
+			time.Sleep(time.Second)
+		}
+	}
 }
