@@ -36,7 +36,7 @@ func stepsOf(t *testing.T, tier string) []step {
 func dryRun(t *testing.T, arguments string) string {
 	cmd := exec.Command("sh", "-c", "make -n -B "+arguments)
 	cmd.Dir = root
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "SEED=1"}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "GOTOOLCHAIN=local", "SEED=1"}
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("make %s: %v\n%s", arguments, err, out)
