@@ -8,9 +8,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"lictor/internal/test/kit/testport"
 )
 
 func TestRestartTriesAddressesAndPaths(t *testing.T) {
+	if testport.OneLoopbackAddress() {
+		t.Skip("needs more than one loopback address")
+	}
 	t.Chdir(t.TempDir())
 	const running = `addresses { http = "127.0.0.1 unix://http.sock" } pid_file = "pid" log_file = "agent.log"`
 	s, err := newTestAgent(t, serverHCL(t, "data"), running)

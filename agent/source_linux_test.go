@@ -10,10 +10,13 @@ import (
 	"lictor/gossip"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
+	"lictor/internal/test/kit/testport"
 )
 
-// Only Linux has all of 127.0.0.0/8 without setup.
 func TestSourceAddress(t *testing.T) {
+	if testport.OneLoopbackAddress() {
+		t.Skip("needs more than one loopback address")
+	}
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer listener.Close()
 	cfg := new(config.Config)

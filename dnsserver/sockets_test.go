@@ -14,6 +14,7 @@ import (
 	"github.com/miekg/dns"
 	"go.uber.org/goleak"
 
+	"lictor/internal/test/kit/testport"
 	"lictor/internal/test/kit/tier"
 )
 
@@ -52,7 +53,7 @@ func TestSockets(t *testing.T) {
 					}
 				}
 			}
-			if _, port, _ := net.SplitHostPort(address); listen != "127.0.0.1:0" && runtime.GOOS == "linux" {
+			if _, port, _ := net.SplitHostPort(address); listen != "127.0.0.1:0" && runtime.GOOS == "linux" && !testport.OneLoopbackAddress() {
 				for range 2 { // the response must come from the queried address
 					if r := request(t, "udp", net.JoinHostPort("127.0.0.2", port), question("n1.node.consul", "A")); len(r.Answer) != 1 {
 						t.Errorf("at another address: %v", r)

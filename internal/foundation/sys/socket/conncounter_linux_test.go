@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"lictor/internal/test/kit/testport"
 )
 
 // A countedPort is a listener of a ConnCounter. It retains only the accepted ends of its connections.
@@ -57,6 +59,9 @@ func (p *countedPort) connect(host byte, n int) (held []net.Conn) {
 }
 
 func TestLimitCountsEachHostOnAllListeners(t *testing.T) {
+	if testport.OneLoopbackAddress() {
+		t.Skip("needs more than one loopback address")
+	}
 	c := NewConnCounter(3)
 	first, second := listenCounted(t, c, "tcp", "127.0.0.1:0"), listenCounted(t, c, "tcp", "127.0.0.1:0")
 	held := first.connect(2, 2)
@@ -77,6 +82,9 @@ func TestLimitCountsEachHostOnAllListeners(t *testing.T) {
 }
 
 func TestLargestHostIsRefusedWhenDescriptorsRunShort(t *testing.T) {
+	if testport.OneLoopbackAddress() {
+		t.Skip("needs more than one loopback address")
+	}
 	var old syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &old); err != nil {
 		t.Fatal(err)
