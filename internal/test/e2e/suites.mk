@@ -5,6 +5,9 @@ COMPAT ?= $(call releases_from,0.3.0)
 
 e2e-api: build ## run the tests of Consul's Go client against the agent; RUN=REGEXP selects tests
 	$(E2E) -parallel 4 -timeout 20m -run 'Client/./$(value RUN)' ./internal/test/e2e/apisuite
+e2e-arm64: build ## run an arm64 server in a cluster with two amd64 servers; needs Linux amd64 and qemu-user
+	GOOS=linux GOARCH=arm64 $(GO) build -ldflags '$(GO_LDFLAGS)' -o bin/lictor-arm64 ./cmd/lictor
+	$(E2E) ./internal/test/e2e/qemuuser
 e2e-autojoin: build build-discover ## join agents through mocks of EC2 and the Kubernetes API; needs Linux and iproute2
 	$(E2E) -parallel 3 -exec 'unshare --map-root-user --net' ./internal/test/e2e/autojoin
 	.ci/lint-discover
