@@ -20,7 +20,7 @@ func publish(c *config.Config, roots []string) error {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
-		if err := os.Chmod(dir, 0o755); err != nil { // despite the umask
+		if err := atomicfile.IgnoreFixedMode(os.Chmod(dir, 0o755)); err != nil { // despite the umask
 			return err
 		}
 	}

@@ -84,6 +84,7 @@ func (f *loginFlags) saveToken(ctx context.Context, cn *cli.Connection, cl *apic
 	if err := atomicfile.ReplaceOrOverwrite(f.sink, []byte(token.SecretID), 0o600); err != nil {
 		return errors.Join(cli.Failf("Error writing token to file sink: %w", err), logout(ctx, cn, token.SecretID))
 	}
+	cn.Console.WarnIfExposed(f.sink)
 	return nil
 }
 

@@ -258,6 +258,9 @@ func (cmd *createCommand) writeOutputs(f *enrollment.Founding) error {
 		if err := sudoUser(cmd.console).replace(path, []byte(o.content), o.mode); err != nil {
 			return err
 		}
+		if o.mode == 0o600 {
+			cmd.console.WarnIfExposed(path)
+		}
 		paths = append(paths, path)
 	}
 	cmd.console.Printf("==> Wrote %s\n", strings.Join(paths, ", "))

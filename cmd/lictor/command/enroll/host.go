@@ -100,6 +100,7 @@ func (h *host) update(change func(*enroll.Host) error) error {
 	if err := errors.Join(err, user.ownData(dir)); err != nil {
 		return err
 	}
+	h.console.WarnIfExposed(config.IdentityPath(dir))
 	if h.config.Backup.Local.Path == config.EnrollmentBackupDir {
 		if err := user.createDir(config.EnrollmentBackupDir); err != nil {
 			h.console.Warnf("Warning: backups will fail until you create their directory or configure snapshot_agent: %v\n", err)

@@ -175,9 +175,12 @@ func (r *rollback) lockLictor() (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if filelock.TryLock(lock) != nil {
+	if err := filelock.TryLock(lock); err != nil {
 		lock.Close()
-		return nil, fmt.Errorf("%s is in use: stop Lictor first", r.lictorDir)
+		if errors.Is(err, filelock.ErrHeld) {
+			err = fmt.Errorf("%s is in use: stop Lictor first", r.lictorDir)
+		}
+		return nil, err
 	}
 	return func() { lock.Close() }, nil
 }

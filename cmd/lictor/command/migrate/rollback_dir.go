@@ -53,8 +53,11 @@ func openRollbackDir(path string) (*rollbackDir, error) {
 	if err != nil {
 		return nil, errors.Join(err, root.Close())
 	}
-	if filelock.TryLock(d.lock) != nil {
-		return nil, errors.Join(fmt.Errorf("another rollback is running in %s", path), d.lock.Close(), root.Close())
+	if err := filelock.TryLock(d.lock); err != nil {
+		if errors.Is(err, filelock.ErrHeld) {
+			err = fmt.Errorf("another rollback is running in %s", path)
+		}
+		return nil, errors.Join(err, d.lock.Close(), root.Close())
 	}
 	if err := cmp.Or(d.chown(rollbackLock), root.RemoveAll(stagedDir)); err != nil {
 		d.close()

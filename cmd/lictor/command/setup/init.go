@@ -232,6 +232,7 @@ func (o *initOptions) write(c *cli.Console) error {
 		generated = ""
 	}
 	c.Printf("==> Wrote %sfiles for %d servers and %d clients to %s\n", generated, o.servers, o.clients, o.dir)
+	c.WarnIfExposed(filepath.Join(o.dir, lockFile))
 	c.Printf("==> See %s for the next steps\n", filepath.Join(o.dir, "NEXT-STEPS.txt"))
 	return nil
 }

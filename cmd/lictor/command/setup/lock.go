@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"errors"
 	"os"
 	"slices"
 	"time"
@@ -30,12 +31,14 @@ func (l *locks) load(ctx context.Context, c *cli.Console, d dirFlags, args []str
 		return nil, cli.Failf("Error locking %s: %w", cl.dir, err)
 	}
 	l.files = append(l.files, f)
-	if filelock.TryLock(f) != nil {
+	if err = filelock.TryLock(f); errors.Is(err, filelock.ErrHeld) {
 		c.Warnf("Waiting for another lictor init command to release %s\n", f.Name())
-		if err := poll(ctx, lockTimeout, func() error { return filelock.TryLock(f) }); err != nil {
-			return nil, cli.Failf("Error locking %s: %w", cl.dir, err)
-		}
+		err = poll(ctx, lockTimeout, func() error { return filelock.TryLock(f) })
 	}
+	if err != nil {
+		return nil, cli.Failf("Error locking %s: %w", cl.dir, err)
+	}
+	c.WarnIfExposed(f.Name())
 	return d.load(args)
 }
 

@@ -62,6 +62,7 @@ func writePair(c *cli.Console, cert, key string, pair tlsconfig.Pair) error {
 		return err
 	}
 	c.Printf("==> Saved %s\n", key)
+	c.WarnIfExposed(key)
 	return nil
 }
 

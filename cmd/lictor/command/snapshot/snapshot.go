@@ -91,6 +91,7 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
+		c.WarnIfExposed(name)
 		if kept != "" {
 			c.Warnf("Warning: replaced the symbolic link %s and left %s unchanged. Use -follow-symlink to overwrite a link's target\n", name, kept)
 		}
