@@ -28,10 +28,10 @@ func (a *Agent) advertiseClusterID() {
 // clusterIDTimeout limits how long awaitClusterID delays joins.
 const clusterIDTimeout = 10 * time.Second
 
-// awaitClusterID blocks until a server in bootstrap mode has its cluster ID. Without one, another cluster would admit it as a
-// new server.
+// awaitClusterID blocks until a server that can bootstrap alone has its cluster ID. Without one, another cluster would admit it as
+// a new server.
 func (gp *gossipPools) awaitClusterID() {
-	if !gp.tags().Bootstrap {
+	if !gp.tags().Bootstrap && !gp.Cfg.Server.JoinFirst {
 		return
 	}
 	select {

@@ -62,8 +62,12 @@ func (a *Agent) startJoining() {
 		gp.lanJoin.Enable(join.Former)
 	}
 	onLAN, onWAN := len(a.lanJoinAddresses()) > 0, gp.wan != nil && len(a.Cfg.Federate.RetryJoin) > 0
+	joinFirst := a.Cfg.Server.JoinFirst
+	if joinFirst { // its LAN pool keeps it out of clusters that store their data
+		gp.lanJoin.Enable(join.RetryJoin)
+	}
 	a.tasks.Go(func() {
-		if gp.awaitClusterID(); onLAN {
+		if gp.awaitClusterID(); onLAN && !joinFirst {
 			gp.lanJoin.Enable(join.RetryJoin)
 		}
 		if onWAN && gp.awaitRestoreOfPrimary() {

@@ -294,7 +294,7 @@ func (a *admission) admitTags(tags Tags) error {
 		return fmt.Errorf("part of cluster %s, but datacenter %q is cluster %s here: give each cluster a unique datacenter name",
 			tags.ClusterID, tags.Datacenter, a.clusterOf(tags.Datacenter))
 	case a.isForeign(tags.Datacenter, tags.ClusterID):
-		return fmt.Errorf("part of cluster %s, not %s", tags.ClusterID, a.cluster)
+		return fmt.Errorf("part of cluster %s, not %s%s", tags.ClusterID, a.cluster, devRemedy(a.tags, tags))
 	}
 	return nil
 }

@@ -108,6 +108,8 @@ type Config struct {
 	// AwaitingRestore reports whether this server must not admit client agents yet. It must not block or call the pool, and
 	// requires ProbeServer. It may be nil.
 	AwaitingRestore func() bool
+	// OnlyDevServers keeps a server in the LAN pool away from servers without Tags.Dev until it has a cluster. It needs ProbeServer.
+	OnlyDevServers bool
 	// RefusesDatacenter reports whether a datacenter's servers must not be members. It must not block or call the pool, and may be nil.
 	RefusesDatacenter func(name string) bool
 	// ClusterID replaces Tags.ClusterID when the pool starts, for a server that opens its data after New. It may be nil.

@@ -41,6 +41,7 @@ type joinCheck struct {
 	// established is set once this server has merged with a Lictor cluster that has clients. It was added to that cluster, and
 	// gets its state through Raft.
 	established atomic.Bool
+	merged      atomic.Bool // with any Lictor cluster
 }
 
 // NotifyMerge implements memberlist.MergeDelegate.
@@ -53,8 +54,11 @@ func (j *joinCheck) NotifyMerge(nodes []*memberlist.Node) error {
 	if err := j.pool.admission.NotifyMerge(nodes); err != nil {
 		return err
 	}
-	if j.hasLictorCluster(members) && slices.ContainsFunc(members, isClient) {
-		j.established.Store(true)
+	if j.hasLictorCluster(members) {
+		j.merged.Store(true)
+		if slices.ContainsFunc(members, isClient) {
+			j.established.Store(true)
+		}
 	}
 	return nil
 }
@@ -63,6 +67,11 @@ func (j *joinCheck) NotifyMerge(nodes []*memberlist.Node) error {
 func (j *joinCheck) NotifyAlive(n *memberlist.Node) error {
 	if j.refusesClients() && decodeTags(n.Meta)[tagRole] != roleServer {
 		return ErrAwaitingRestore
+	}
+	if j.seeksDevCluster() && n.Name != j.pool.cfg.memberName() {
+		if err := j.checkDev(liveMembers([]*memberlist.Node{{Name: n.Name, Addr: n.Addr, Port: n.Port, Meta: n.Meta}})); err != nil {
+			return err
+		}
 	}
 	return j.pool.admission.NotifyAlive(n)
 }
@@ -97,14 +106,17 @@ func (j *joinCheck) filter(targets []string) (allowed []string, err error) {
 			members, err := j.pool.listMembers(j.transport, target, listTimeout)
 			if errs[i] = j.check(members); errors.As(err, new(dialError)) && j.pool.cfg.Kind == LAN && j.refusesClients() {
 				errs[i] = err
+			} else if err != nil && j.seeksDevCluster() { // the target may respond to the join, and belong to any cluster
+				errs[i] = unlistedError{err}
 			}
 		})
 	}
 	checks.Wait()
+	anyAllowed := slices.Contains(errs, nil)
 	for i, target := range targets {
 		if errs[i] == nil {
 			allowed = append(allowed, target)
-		} else {
+		} else if !anyAllowed || !errors.As(errs[i], new(unlistedError)) {
 			err = errors.Join(err, fmt.Errorf("join %s: %w", target, errs[i]))
 		}
 	}
@@ -131,8 +143,11 @@ func (j *joinCheck) checkRejoin() error {
 
 // check fails if one of the members is a running Consul server, or a client that this server must not admit yet. A pool that
 // already has a Lictor cluster passes, so that a stray Consul server cannot lock that cluster's agents out, and so that a server
-// with await_restore can be added to a restored cluster.
+// with await_restore can be added to a restored cluster. A -dev server without a cluster has a stricter rule.
 func (j *joinCheck) check(members []Member) error {
+	if j.seeksDevCluster() {
+		return j.checkDev(members)
+	}
 	if j.hasLictorCluster(members) {
 		return nil
 	}

@@ -13,12 +13,15 @@ import (
 //
 // Peers derive the agent's features from that number. The rest is frozen for releases 0.2.0 and 0.3.0, which read cev, dr and
 // each name in sf. The number has no tag of its own because 0.3.0 already reports the last word of sf as a server's release.
+//
+// A -dev server has the word dev before the number. Older releases hide sf, but would list a new tag in lictor members.
 const (
 	tagRelease            = "sf"
 	tagConfigEntryVersion = "cev"
 	tagAdoptsMaintenance  = "dr"
 
 	releasePrefix  = "v"
+	devWord        = ",dev,"
 	frozenFeatures = "kv-history,named-ports,peering,shared-ca,drain,checks,quota,session-checks,timeline,thresh,kv-undo,v0.3.0"
 )
 
@@ -27,7 +30,11 @@ func (t Tags) encodeRelease(m map[string]string) {
 	case t.Release == "":
 	case t.Server:
 		m[tagConfigEntryVersion] = tagYes
-		m[tagRelease] = frozenFeatures + "," + releasePrefix + t.Release
+		separator := ","
+		if t.Dev {
+			separator = devWord
+		}
+		m[tagRelease] = frozenFeatures + separator + releasePrefix + t.Release
 	default:
 		m[tagAdoptsMaintenance] = tagYes
 		m[tagRelease] = releasePrefix + t.Release

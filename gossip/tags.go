@@ -91,6 +91,8 @@ type Tags struct {
 	// ReadReplica marks a server that never votes.
 	ReadReplica bool
 	TLS         bool
+	// Dev marks a -dev server, which stores no data. It is encoded with Release.
+	Dev bool
 	// Features are the names of Consul's server features, sent as ft_NAME=1.
 	Features []string
 	// Sources is sent only in the WAN pool.
@@ -205,6 +207,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 		ACLs:        m[tagACLs],
 		ReadReplica: m[tagReadReplica] == tagYes,
 		TLS:         m[tagTLS] == tagYes,
+		Dev:         strings.Contains(m[tagRelease], devWord),
 		Features:    features(m),
 		Sources:     Sources(m[tagSources]),
 

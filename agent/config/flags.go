@@ -53,7 +53,7 @@ func AgentFlags() []Flag {
 		{"data-dir", StringFlag, "data_dir", "Directory for persistent agent state."},
 		{"datacenter", StringFlag, "datacenter", "Datacenter of this agent."},
 		{"default-query-time", DurationFlag, "default_query_time", "Default wait time of a blocking query."},
-		{"dev", BoolFlag, "", "Run an in-memory development server."},
+		{"dev", BoolFlag, "", "Run an in-memory development server. With -join, it joins other development servers."},
 		{"disable-host-node-id", BoolFlag, "disable_host_node_id", "Do not derive the node ID from the host."},
 		{"disable-keyring-file", BoolFlag, "disable_keyring_file", "Do not persist the gossip keyring."},
 		{"dns-port", IntFlag, "ports.dns", "DNS port."},

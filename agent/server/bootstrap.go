@@ -27,6 +27,7 @@ type bootstrapper struct {
 	configured  int          // bootstrap_expect
 	override    atomic.Int64 // replaces configured unless it is 0; see Server.ExpectServers
 	readReplica bool
+	joinFirst   bool // see config.Server.JoinFirst
 	lan         *gossip.Pool
 	log         *slog.Logger
 	node        *raftstore.Node
@@ -56,6 +57,7 @@ const (
 	inviteTimeout = 2 * time.Second
 	serverWait    = 15 * time.Second // for each further server, before the wait is a problem
 	bootstrapPoll = 500 * time.Millisecond
+	devJoinWait   = 3 * time.Second // for a -dev server to find a cluster, before it bootstraps
 )
 
 // promise is a time-limited commitment to one bootstrap initiator.
@@ -109,7 +111,7 @@ func (b *bootstrapper) run(ctx context.Context) {
 	}
 	defer b.problems.Forget(problem.BootstrapFailed)
 	defer b.problems.Forget(problem.BootstrapWaiting)
-	logged := ""
+	logged, start := "", time.Now()
 	for {
 		if has, err := b.node.HasState(); err != nil || has {
 			if err != nil {
@@ -118,6 +120,9 @@ func (b *bootstrapper) run(ctx context.Context) {
 			return
 		}
 		changed := b.route.Servers.Changed()
+		if b.joinFirst && time.Since(start) >= devJoinWait {
+			b.expectUnlessJoined()
+		}
 		reason := b.bootstrap(ctx)
 		if reason != "" && reason != logged {
 			b.log.Warn("cannot bootstrap the cluster yet", "reason", reason, problem.Attribute, string(problem.BootstrapFailed))
@@ -132,6 +137,15 @@ func (b *bootstrapper) run(ctx context.Context) {
 		if !retry.Wait(ctx, changed, bootstrapPoll/2+rand.N(bootstrapPoll)) {
 			return
 		}
+	}
+}
+
+// expectUnlessJoined lets a -dev server form a cluster with the servers that it has found, unless one of them has a cluster.
+func (b *bootstrapper) expectUnlessJoined() {
+	if slices.ContainsFunc(bootstrapServers(b.lan), func(m gossip.Member) bool { return m.Meta.Bootstrap || m.Meta.ClusterID != "" }) {
+		b.override.Store(0)
+	} else {
+		b.override.Store(1)
 	}
 }
 

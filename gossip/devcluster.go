@@ -1,0 +1,48 @@
+package gossip
+
+import (
+	"errors"
+	"fmt"
+)
+
+// A -dev server with addresses to join starts without a cluster ID, so any cluster would admit it and make it a voter without a
+// disk. Until it has a cluster, it therefore meets only other -dev servers. It also refuses a client agent without a cluster, which
+// could go on to join other servers and tell them of this one.
+
+const notDevRemedy = "a -dev server joins only -dev servers of release 0.11.0 or later: " +
+	"add -server=false to join as a client agent, or replace -dev with -server and -data-dir"
+
+var errDevStarting = errors.New("this -dev server admits client agents once it has a cluster, which takes a few seconds")
+
+// An unlistedError means that a join target did not list its members. It matters only if no other target can be joined.
+type unlistedError struct{ error }
+
+// seeksDevCluster reports whether Config.OnlyDevServers still applies.
+func (j *joinCheck) seeksDevCluster() bool {
+	return j.pool.cfg.OnlyDevServers && !j.merged.Load() && j.pool.ClusterID() == ""
+}
+
+// checkDev fails if a member is a server without -dev, or a client agent without a cluster.
+func (j *joinCheck) checkDev(members []Member) (err error) {
+	hasCluster := j.hasLictorCluster(members)
+	for _, m := range members {
+		switch {
+		case m.IsServer() && !m.Meta.Dev:
+			return fmt.Errorf("server %q at %s: %s", m.Name, m.AddrPort(), notDevRemedy)
+		case isClient(m) && !hasCluster:
+			err = fmt.Errorf("client %q at %s: %w", m.Name, m.AddrPort(), errDevStarting)
+		}
+	}
+	return err
+}
+
+// devRemedy returns the end of the message with which a -dev server refuses a server of another cluster, or "" for other agents.
+func devRemedy(own, other Tags) string {
+	switch {
+	case !own.Dev:
+		return ""
+	case other.Dev:
+		return "; to form one cluster, restart one of these -dev agents with -join and without -bootstrap while the other is running"
+	}
+	return "; " + notDevRemedy
+}

@@ -1,0 +1,88 @@
+package gossip
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+)
+
+func devServer(cluster string) func(*Config) {
+	return func(c *Config) {
+		storingServer(cluster)(c)
+		c.Tags.Dev, c.OnlyDevServers = true, cluster == ""
+	}
+}
+
+func storingServer(cluster string) func(*Config) {
+	return func(c *Config) {
+		lictorServer(c)
+		c.Tags.Release, c.Tags.ClusterID = "0.11.0", cluster
+	}
+}
+
+func TestDevServerWithoutClusterIsSeenOnlyByDevServers(t *testing.T) {
+	simulate(t, func(s *sim) {
+		dev := s.start(1, devServer(""))
+		s.start(2, storingServer("one"))
+		s.join(s.start(3, nil), 2)
+		s.start(4, storingServer(""))
+		s.start(5, nil)
+		s.join(s.start(6, devServer("one")), 2)
+		for i, want := range map[int]string{2: notDevRemedy, 3: notDevRemedy, 4: notDevRemedy, 5: errDevStarting.Error(), 6: notDevRemedy} {
+			if n, err := dev.Join(context.Background(), []string{simAddr(i).String()}); n != 0 || err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("joined %d at agent %d: %v", n, i, err)
+			}
+			if n, _ := s.pools[i-1].Join(context.Background(), []string{simAddr(1).String()}); n != 0 {
+				t.Errorf("agent %d joined the -dev server", i)
+			}
+		}
+		time.Sleep(time.Minute)
+		for _, p := range s.pools[1:] {
+			for _, m := range p.Members() {
+				if m.AddrPort() == simAddr(1) {
+					t.Errorf("%s lists the -dev server", p.cfg.NodeName)
+				}
+			}
+		}
+	})
+}
+
+func TestDevServersJoinADevClusterWithClients(t *testing.T) {
+	simulate(t, func(s *sim) {
+		s.start(1, devServer("one"))
+		s.join(s.start(2, nil), 1)
+		first := s.start(3, devServer(""))
+		s.join(s.start(4, devServer("")), 3)
+		s.join(first, 2)
+		s.join(s.start(5, nil), 3)
+		s.until(2*time.Minute, "all are in one pool", all(s.pools, func(p *Pool) bool { return alive(p) == 5 && p.ClusterID() == "one" }))
+	})
+}
+
+func TestDevServerNamesTheRemedyForAnotherCluster(t *testing.T) {
+	simulate(t, func(s *sim) {
+		dev := s.start(1, devServer("one"))
+		s.start(2, devServer("two"))
+		s.start(3, storingServer("three"))
+		for i, want := range map[int]string{2: "restart one of these -dev agents with -join", 3: notDevRemedy} {
+			if _, err := dev.Join(context.Background(), []string{simAddr(i).String()}); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("join agent %d: %v", i, err)
+			}
+		}
+	})
+}
+
+func TestDevMarkAddsNoTag(t *testing.T) {
+	tags := Tags{Server: true, Datacenter: "dc1", Lictor: true, Release: "0.11.0"}
+	plain := tags.Encode()
+	tags.Dev = true
+	marked := tags.Encode()
+	if len(marked) != len(plain) || !maps.Equal(publicTags(marked), publicTags(plain)) {
+		t.Errorf("tags with -dev: %v, without: %v", marked, plain)
+	}
+	if got, _ := ParseTags(marked); !got.Dev || got.Release != tags.Release {
+		t.Errorf("parsed %+v", got)
+	}
+}
