@@ -3,11 +3,11 @@ package enroll
 import (
 	"context"
 	"errors"
-	"syscall"
 	"time"
 
 	"lictor/internal/enrollment"
 	"lictor/internal/foundation/pki"
+	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/rpc"
 )
 
@@ -57,7 +57,7 @@ func (r *Renewer) verifyAdvertised(ctx context.Context, q *request) error {
 		}
 	case isLimited(err):
 		return err
-	case !errors.Is(err, syscall.EADDRNOTAVAIL): // behind NAT, no retry can succeed
+	case !errors.Is(err, socket.ErrAddrNotAvailable): // behind NAT, no retry can succeed
 		r.confirmAt = time.Now().Add(verifyInterval)
 		r.cfg.Log.Debug("failed to reach a server from the advertised address, which the certificate lacks", "address", q.args.Address, "error", err)
 	}

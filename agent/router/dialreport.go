@@ -7,9 +7,9 @@ import (
 	"io"
 	"net"
 	"sync"
-	"syscall"
 
 	"lictor/internal/foundation/problem"
+	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/rpc"
 )
 
@@ -65,7 +65,7 @@ func ExplainDialError(err error) error {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded) || ok && netErr.Timeout():
 		return fmt.Errorf("%w (no response: a firewall may block the port, or the server is down or overloaded)", err)
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE):
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, socket.ErrReset) || errors.Is(err, socket.ErrBrokenPipe):
 		return fmt.Errorf("%w (the server closed the connection: TLS may be enabled on only one side, or "+
 			"limits.rpc_max_conns_per_client is reached; see the server's log)", err)
 	}
