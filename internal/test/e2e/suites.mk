@@ -75,7 +75,7 @@ e2e-upgrade: build $(call released,$(RELEASES)) ## open data written by the rele
 	$(UPGRADE_TEST)
 e2e-vault: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault in PATH, or VAULT=/path/to/vault
 	$(E2E) -parallel 12 ./internal/test/e2e/vault
-e2e-windows: build ## smoke-test the Windows build; needs Linux amd64 with wine, wine64 and binutils
+e2e-windows: build ## test the Windows build under Wine; needs Linux amd64 with wine, wine64 and binutils
 	GOOS=windows GOARCH=amd64 $(GO) build -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor
 	$(E2E) -parallel 5 ./internal/test/e2e/wine
 e2e-xds: build ## compare xDS resources with recordings of Consul; RUN=REGEXP selects scenarios; needs python3

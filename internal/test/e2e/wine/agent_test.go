@@ -14,7 +14,7 @@ import (
 // agent holds the addresses of an agent.
 type agent struct {
 	*proccluster.API
-	http, dns, serf string
+	http, dns, serf, rpc string
 }
 
 // configure writes C:\NAME.hcl for an agent on free loopback ports.
@@ -31,7 +31,7 @@ ports { http = %d, dns = %d, serf_lan = %d, server = %d, serf_wan = -1, grpc = -
 	addr := func(port int) string { return fmt.Sprint("127.0.0.1:", port) }
 	api := proccluster.NewAPI("http://"+addr(p[0]), nil)
 	api.Header = http.Header{"Connection": {"close"}} // the agent may restart
-	return agent{api, addr(p[0]), addr(p[1]), addr(p[2])}
+	return agent{api, addr(p[0]), addr(p[1]), addr(p[2]), addr(p[3])}
 }
 
 func (a agent) flag() string { return "-http-addr=" + a.http }

@@ -22,6 +22,8 @@ func TestWindows(t *testing.T) {
 	w := newPrefix(t)
 	for name, test := range map[string]func(*testing.T, prefix){
 		"dev": testDev, "commands": testCommands, "client": testClient, "service": testService, "unsupported": testUnsupported,
+		"shortcut": testShortcut, "kills": testKills, "mixed": testMixed, "encryption": testEncryption, "storage": testStorage,
+		"server-service": testServerService,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -174,10 +176,14 @@ func testService(t *testing.T, w prefix) {
 
 func testUnsupported(t *testing.T, w prefix) {
 	w.configure(t, "unsupported", `data_dir = "C:\\unsupported"`)
-	const config = `-config-file=C:\unsupported.hcl`
-	w.start(t, exe, "agent", config, "-server").expect(t, 1, "persistent servers are not supported on Windows")
-	if _, err := os.Stat(w.path("unsupported")); err == nil {
-		t.Error("the refused server created its data directory")
-	}
-	w.start(t, exe, "agent", config, "-syslog").expect(t, 1, "syslog is not supported")
+	w.start(t, exe, "agent", `-config-file=C:\unsupported.hcl`, "-syslog").expect(t, 1, "syslog is not supported")
+}
+
+// testShortcut starts the agent from a copy of cmd.exe with the name of Windows Explorer, which is the parent of a shortcut's target.
+func testShortcut(t *testing.T, w prefix) {
+	// Wine would load its own explorer.exe in place of a file with this marker.
+	w.write(t, "explorer.exe", strings.Replace(w.read("windows/system32/cmd.exe"), "Wine builtin DLL", strings.Repeat(" ", 16), 1))
+	a := w.configure(t, "shortcut", "")
+	w.start(t, `C:\explorer.exe`, "/c", exe, "agent", "-dev", `-config-file=C:\shortcut.hcl`)
+	a.await(t, "health/state/passing", "serfHealth")
 }

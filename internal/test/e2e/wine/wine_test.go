@@ -1,6 +1,6 @@
 //go:build e2e
 
-// Package wine smoke-tests bin/lictor.exe under Wine. Run it with `make e2e SUITE=windows`.
+// Package wine tests bin/lictor.exe under Wine. Run it with `make e2e SUITE=windows`.
 package wine
 
 import (
@@ -52,16 +52,22 @@ func (w prefix) installProcessPrng(t *testing.T) {
 	proccluster.Run(t, "ld", "-m", "i386pep", "--shared", "--entry=0", "-o", dll, w.path("prng.def"))
 }
 
-// installLictor copies the binary and changes one constant in package net. Wine 8 rejects SIO_UDP_NETRESET, without which
-// Go opens no UDP socket, so the copy sends SIO_UDP_CONNRESET a second time instead.
+// installLictor copies the binary and changes two constants of Go's standard library, which Wine 8 cannot run otherwise.
 func (w prefix) installLictor(t *testing.T) {
 	binary, err := os.ReadFile(proccluster.Bin("lictor.exe"))
 	proccluster.Must(t, err)
-	const netReset, connReset = "\xbb\x0f\x00\x00\x98", "\xbb\x0c\x00\x00\x98" // MOVL $code, BX
-	if n := bytes.Count(binary, []byte(netReset)); n != 1 {
-		t.Fatalf("found SIO_UDP_NETRESET %d times in lictor.exe, want 1; adapt installLictor to this Go version", n)
+	for _, patch := range []struct{ name, from, to string }{
+		// Wine rejects this code (MOVL $code, BX), without which Go opens no UDP socket. The copy repeats SIO_UDP_CONNRESET instead.
+		{"SIO_UDP_NETRESET", "\xbb\x0f\x00\x00\x98", "\xbb\x0c\x00\x00\x98"},
+		// os.RemoveAll takes its fallback after one of these three statuses. Wine returns STATUS_NOT_IMPLEMENTED, which replaces the last.
+		{"STATUS_NOT_SUPPORTED", "\x03\x00\x00\xc0\x0d\x00\x00\xc0\xbb\x00\x00\xc0", "\x03\x00\x00\xc0\x0d\x00\x00\xc0\x02\x00\x00\xc0"},
+	} {
+		if n := bytes.Count(binary, []byte(patch.from)); n != 1 {
+			t.Fatalf("found %s %d times in lictor.exe, want 1; adapt installLictor to this Go version", patch.name, n)
+		}
+		binary = bytes.Replace(binary, []byte(patch.from), []byte(patch.to), 1)
 	}
-	w.write(t, "lictor.exe", strings.Replace(string(binary), netReset, connReset, 1))
+	w.write(t, "lictor.exe", string(binary))
 }
 
 // path returns the host path of a file on drive C.
