@@ -5,6 +5,7 @@ package wine
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -47,6 +48,21 @@ func (w prefix) startServer(t *testing.T, name, extra string) *server {
 func (s *server) restart(t *testing.T) {
 	t.Helper()
 	s.process.Kill()
+	// Wine 8 can keep the socket of a killed process open. The datagram is meant to end a read that is pending on it.
+	for _, addr := range []string{s.serf, s.dns} {
+		proccluster.Must(t, proccluster.Poll(timeout, func() error {
+			l, err := net.ListenPacket("udp", addr)
+			if err == nil {
+				return l.Close()
+			}
+			t.Logf("waiting for Wine to release %s", addr)
+			if conn, err := net.Dial("udp", addr); err == nil {
+				_, _ = conn.Write([]byte{0}) // the next poll shows the result
+				_ = conn.Close()
+			}
+			return err
+		}))
+	}
 	proccluster.Must(t, s.process.Start())
 }
 
