@@ -1,8 +1,12 @@
 package gossip
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"time"
+
+	"lictor/internal/foundation/retry"
 )
 
 // A -dev server with addresses to join starts without a cluster ID, so any cluster would admit it and make it a voter without a
@@ -14,12 +18,27 @@ const notDevRemedy = "a -dev server joins only -dev servers of release 0.11.0 or
 
 var errDevStarting = errors.New("this -dev server admits client agents once it has a cluster, which takes a few seconds")
 
+// devClusterWait limits how long a join of a client agent waits for this -dev server's cluster.
+const devClusterWait = 10 * time.Second
+
 // An unlistedError means that a join target did not list its members. It matters only if no other target can be joined.
 type unlistedError struct{ error }
 
 // seeksDevCluster reports whether Config.OnlyDevServers still applies.
 func (j *joinCheck) seeksDevCluster() bool {
 	return j.pool.cfg.OnlyDevServers && !j.merged.Load() && j.pool.ClusterID() == ""
+}
+
+// awaitDevCluster waits until this server has a cluster, and reports whether it has one.
+func (j *joinCheck) awaitDevCluster(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, devClusterWait)
+	defer cancel()
+	for j.seeksDevCluster() {
+		if retry.Sleep(ctx, 100*time.Millisecond) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // checkDev fails if a member is a server without -dev, or a client agent without a cluster.

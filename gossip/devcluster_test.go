@@ -86,3 +86,35 @@ func TestDevMarkAddsNoTag(t *testing.T) {
 		t.Errorf("parsed %+v", got)
 	}
 }
+
+// A failed join would count against retry_max, and a join that reaches any address is not repeated.
+func TestDevServerJoinsClientOnceItHasACluster(t *testing.T) {
+	for name, addresses := range map[string][]string{
+		"only the client":       {simAddr(2).String()},
+		"itself and the client": {simAddr(1).String(), simAddr(2).String()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(s *sim) {
+				dev, client := s.start(1, devServer("")), s.start(2, nil)
+				done := make(chan error, 1)
+				go func() {
+					_, err := dev.Join(context.Background(), addresses)
+					done <- err
+				}()
+				time.Sleep(3 * time.Second)
+				if alive(client) != 1 {
+					t.Error("the client lists a -dev server without a cluster")
+				}
+				tags := dev.cfg.Tags
+				tags.ClusterID = "one"
+				if err := dev.SetTags(context.Background(), tags); err != nil {
+					t.Error(err)
+				}
+				if err := <-done; err != nil {
+					t.Error(err)
+				}
+				s.until(time.Minute, "both are in one pool", all(s.pools, func(p *Pool) bool { return alive(p) == 2 }))
+			})
+		})
+	}
+}
