@@ -107,15 +107,6 @@ func (h *host) put(path string, body any) {
 	proccluster.Must(h.t, h.Call("PUT", path, body, nil))
 }
 
-// newToken returns the secret of a new token with a policy of its own.
-func (h *host) newToken(name, rules string) string {
-	h.t.Helper()
-	h.put("/v1/acl/policy", object{"Name": name, "Rules": rules})
-	var token struct{ SecretID string }
-	proccluster.Must(h.t, h.Call("PUT", "/v1/acl/token", object{"Policies": []object{{"Name": name}}}, &token))
-	return token.SecretID
-}
-
 func (h *host) problems() (problems []problem.Problem, err error) {
 	err = h.Call("GET", "/v1/agent/problems", nil, &problems)
 	return problems, err
