@@ -3,6 +3,8 @@
 package mistakes
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 
 	"lictor/internal/foundation/problem"
@@ -38,6 +40,10 @@ func gossipRows() []row {
 			name: "rejoin without retry_join",
 			stage: func(s *site) (*host, func()) {
 				server, client := s.server(1, key).ready(), s.client(2, key).ready()
+				s.eventually("the client has saved the members to rejoin", func() error {
+					saved, _ := os.ReadFile(filepath.Join(client.Settings["data_dir"].(string), "serf", "local.members"))
+					return matches("alive: h1 ", string(saved))
+				})
 				// In both directions, or the server's gossip would tell the client of it, and end the rejoin.
 				undoIn, undoOut := server.drop("-s 10.0.0.2"), client.drop("-s 10.0.0.1")
 				return client.start(object{"retry_join": []string{}}), func() { undoIn(); undoOut() }
