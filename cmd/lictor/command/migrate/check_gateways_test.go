@@ -3,18 +3,12 @@ package migrate
 import (
 	"crypto/x509"
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"lictor/cmd/lictor/cli"
-	"lictor/internal/apiclient"
 	"lictor/internal/federationstate"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/raftstore"
@@ -82,37 +76,4 @@ func TestVerifyComparesFederationStatesOnlyWithTheFeature(t *testing.T) {
 			t.Errorf("%s: got %v", name, report.Counts)
 		}
 	}
-}
-
-// A federatingServer lists a server of dc2 as alive from its third request on.
-type federatingServer struct{ paths []string }
-
-func (s *federatingServer) RoundTrip(r *http.Request) (*http.Response, error) {
-	s.paths = append(s.paths, r.URL.Path)
-	status := 4 // failed
-	if len(s.paths) >= 3 {
-		status = 1
-	}
-	w := httptest.NewRecorder()
-	fmt.Fprintf(w, `[{"Status":1,"Tags":{"role":"consul","dc":"dc1"}},{"Status":%d,"Tags":{"role":"consul","dc":"dc2"}}]`, status)
-	return w.Result(), nil
-}
-
-// The addresses of the other datacenters' servers are private, and can belong to other hosts here.
-func TestCutoverLetsServersJoinThroughGateways(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		server := &federatingServer{}
-		client, err := apiclient.New(apiclient.Config{Transport: server})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c := &cutover{console: &cli.Console{Out: io.Discard}, timeout: time.Minute, to: []*serverAPI{{Client: client}},
-			journal: journal{WANPeers: []string{"10.0.0.1:8302"}, WANGateways: true, Settings: sharedSettings{Datacenter: "dc1"}}}
-		if err := joinWAN(t.Context(), c); err != nil || len(server.paths) > 0 {
-			t.Errorf("joinWAN requested %q, and returned %v", server.paths, err)
-		}
-		if err := awaitGatewayFederation(t.Context(), c); err != nil || len(server.paths) != 3 {
-			t.Errorf("awaitGatewayFederation requested %q, and returned %v", server.paths, err)
-		}
-	})
 }

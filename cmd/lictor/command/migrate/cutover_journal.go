@@ -25,7 +25,7 @@ type journal struct {
 	Settings sharedSettings
 	Servers  []*oldServer // in the order of -from
 	Clients  []string     // gossip addresses
-	WANPeers []string     // gossip addresses of the servers in other datacenters
+	WANPeers []string     // gossip addresses of the servers in other datacenters; NODE.DC/ADDRESS with WANGateways, unless 0.10.0 wrote them
 	Primary  string       // the primary datacenter
 	Keyrings keyrings
 

@@ -99,7 +99,9 @@ func findWANPeers(ctx context.Context, c *cutover) error {
 		return err
 	}
 	for _, m := range members {
-		if c.isWANPeer(m) {
+		if c.isWANPeer(m) && c.journal.WANGateways { // gateways route by name
+			c.journal.WANPeers = append(c.journal.WANPeers, m.Name+"/"+m.Address())
+		} else if c.isWANPeer(m) {
 			c.journal.WANPeers = append(c.journal.WANPeers, m.Address())
 		}
 	}

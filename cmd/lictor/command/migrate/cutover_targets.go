@@ -164,26 +164,42 @@ func sendFinalSnapshot(ctx context.Context, c *cutover, leader *serverAPI) error
 
 // joinWAN joins the other datacenters. It precedes joinClients, because a secondary may need the primary to resolve tokens.
 func joinWAN(ctx context.Context, c *cutover) error {
-	if c.journal.WANGateways { // the peers' addresses are private, and the servers join by themselves
+	if c.journal.WANGateways { // see awaitGatewayFederation
 		return nil
 	}
 	return joinEach(ctx, c, "the other datacenters", c.journal.WANPeers, url.Values{"wan": {"1"}})
 }
 
-// awaitGatewayFederation waits until the servers have joined another datacenter. It follows joinClients, because the mesh gateways
-// learn of the new servers from their agents.
+// awaitGatewayFederation waits until each server lists a live server of another datacenter. It follows joinClients, because the
+// mesh gateways learn of the new servers from their agents. A secondary joins by itself, but a primary dials nobody, so its servers
+// are joined by name. The member list decides, because the datacenters can also reconnect while those joins fail.
 func awaitGatewayFederation(ctx context.Context, c *cutover) error {
-	if !c.journal.WANGateways || len(c.journal.WANPeers) == 0 {
+	j, next := &c.journal, 0
+	if !j.WANGateways || len(j.WANPeers) == 0 {
 		return nil
 	}
+	// Without a name, as in a journal of 0.10.0, a join would dial a private address, which can belong to another host here.
+	joins := j.Primary == j.Settings.Datacenter && strings.Contains(j.WANPeers[0], "/")
 	c.progress("Lictor is serving requests. Waiting for the other datacenters")
-	return c.wait(ctx, "the servers to join through the mesh gateways", func() error {
-		members, err := c.to[0].wanMembers(ctx)
-		if err == nil && !slices.ContainsFunc(members, c.isWANPeer) {
-			err = fmt.Errorf("%s lists no live server of another datacenter: read its log", c.to[0].address)
+	for _, api := range c.to {
+		err := c.wait(ctx, "the servers to join through the mesh gateways", func() error {
+			var joinErr error
+			if joins {
+				joinErr = api.join(ctx, j.WANPeers[next%len(j.WANPeers)], url.Values{"wan": {"1"}}, joinTimeout)
+			}
+			members, err := api.wanMembers(ctx)
+			if err != nil || slices.ContainsFunc(members, c.isWANPeer) {
+				return err
+			}
+			next++
+			return cmp.Or(joinErr, fmt.Errorf("%s lists no live server of another datacenter: read its log, "+
+				"or run \"lictor join -wan NODE.DC/ADDRESS\" there with such a server", api.address))
+		})
+		if err != nil {
+			return err
 		}
-		return err
-	})
+	}
+	return nil
 }
 
 func joinClients(ctx context.Context, c *cutover) error {

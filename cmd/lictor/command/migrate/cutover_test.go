@@ -42,7 +42,9 @@ type cutoverModel struct {
 	diskFull     bool  // restores fail
 	failures     []int // statuses of the next restores
 	federated    bool
-	gatewayKey   bool   // Consul has connect.enable_mesh_gateway_wan_federation; Lictor never has
+	gatewayKey   bool // Consul has connect.enable_mesh_gateway_wan_federation
+	gateways     bool // Lictor has it too, and knows the other datacenter only after a join by name
+	joinedByName bool
 	wanLeaves    int    // force-leaves of s0; it leaves the WAN pool after the second
 	wanSuspect   int    // for this many confirmations, s1 is a suspect that only the other datacenter knows
 	lictorKey    string // a fingerprint; "" without gossip encryption
@@ -113,7 +115,7 @@ func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
 			stats["build"], stats["consul"] = object{"lictor": "0"}, object{"awaiting_restore": fmt.Sprint(len(m.restored) == 0)}
 		}
 		_ = json.NewEncoder(w).Encode(object{"Config": object{"NodeName": fmt.Sprint("s", i), "NodeID": fmt.Sprint(i), "Server": true}, "Stats": stats,
-			"DebugConfig": object{"ConnectMeshGatewayWANFederationEnabled": m.gatewayKey && i != m.lictor}})
+			"DebugConfig": object{"ConnectMeshGatewayWANFederationEnabled": m.gatewayKey && (i != m.lictor || m.gateways)}})
 	case "GET /v1/operator/raft/configuration":
 		var peers []object
 		for id := range m.lictor {
@@ -121,7 +123,7 @@ func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
 		}
 		_ = json.NewEncoder(w).Encode(object{"Servers": peers})
 	case "GET /v1/agent/members":
-		if !m.federated || !r.URL.Query().Has("wan") {
+		if !m.federated || !r.URL.Query().Has("wan") || (m.gateways && i == m.lictor && !m.joinedByName) {
 			fmt.Fprint(w, `[{"Name": "c1", "Addr": "127.0.0.1", "Port": 1, "Status": 1}]`)
 			return
 		}
@@ -154,6 +156,8 @@ func (m *cutoverModel) serve(i int, w http.ResponseWriter, r *http.Request) {
 		}
 	case "PUT /v1/agent/join/127.0.0.1:1":
 		m.joined = true
+	case "PUT /v1/agent/join/s9.dc2/127.0.0.1:2":
+		m.joinedByName = m.joined && r.URL.Query().Has("wan") // the gateways learn of the new servers from the clients
 	}
 }
 
@@ -306,6 +310,14 @@ func TestCutoverNeedsTheGatewayKeyOnlyInAFederation(t *testing.T) {
 	m = newCutoverModel(t)
 	m.locked(func() { m.gatewayKey = true })
 	m.finish()
+}
+
+func TestCutoverOfThePrimaryJoinsByNameOnResume(t *testing.T) {
+	tier.Slow(t)
+	m := newCutoverModel(t)
+	m.locked(func() { m.gatewayKey, m.gateways, m.federated = true, true, true })
+	m.wantFailure(m.run(func(event string) bool { return event == "stop 0" }), "resume", 1)
+	m.finish("-timeout=10s")
 }
 
 func TestCutoverRetriesTheRestore(t *testing.T) {
