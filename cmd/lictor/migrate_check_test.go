@@ -75,9 +75,6 @@ func TestMigrateCheckFindings(t *testing.T) {
 		{path: "namespaces", response: `[{"Name":"default"},{"Name":"team"}]`, blocker: `namespaces: ["team"]`},
 		{path: "operator/segment", response: `["","dmz"]`, blocker: `segments: ["dmz"]`},
 		{path: "peerings", response: `[{"Name":"east"}]`, blocker: `peerings: ["east"]`},
-		{path: "agent/members", response: `[{"Name":"s1","Status":1,"Tags":{"role":"consul","build":"1.21.4","wanfed":"1"}}]`},
-		{path: "agent/members", response: `[{"Name":"s1","Status":1,"Tags":{"role":"consul","build":"1.21.4","wanfed":"1"}}]`, config: `server = true`,
-			blocker: "would not federate through mesh gateways"},
 		{path: "connect/ca/configuration", response: `{"Provider":"vault","Config":{"Token":"s3cret"}}`},
 		{path: "connect/ca/configuration", response: `{"Provider":"aws-pca"}`, blocker: `provider "aws-pca"`},
 		{path: "connect/ca/configuration", response: vaultWithFile, config: `server = true`, blocker: `these files: ["/run/vault/jwt"]`},
@@ -100,6 +97,41 @@ func TestMigrateCheckFindings(t *testing.T) {
 		found := regexp.MustCompile("BLOCKER .*" + regexp.QuoteMeta(tc.blocker)).MatchString(out)
 		if tc.blocker == "" && code != 0 || tc.blocker != "" && (code != 2 || !found) || strings.Contains(out, "s3cret") {
 			t.Errorf("%+v: exit code %d\n%s%s", tc, code, out, stderr)
+		}
+	}
+}
+
+func TestMigrateCheckOfGatewayFederation(t *testing.T) {
+	// No gossip tag of Consul 1.16.4 shows the feature.
+	const members = `[{"Name":"s1","Status":1,"Tags":{"acls":"1","build":"1.16.4:","dc":"dc1","expect":"3","ft_fs":"1","ft_si":"1",
+		"grpc_port":"8502","grpc_tls_port":"8503","id":"f4181031-006b-ef0f-3fc9-75a3a8f0abb2","port":"8300","raft_vsn":"3","role":"consul",
+		"segment":"","use_tls":"1","vsn":"2","vsn_max":"3","vsn_min":"2","wan_join_port":"8302"}}]`
+	const key = `"DebugConfig":{"ConnectMeshGatewayWANFederationEnabled":true}`
+	const server, lictor = `"Config":{"Server":true}`, `"Stats":{"build":{"lictor":"0.10.0"}}`
+	const one, two = `["dc1"]`, `["dc1","dc2"]`
+	for name, tc := range map[string]struct {
+		self, datacenters, finding string
+		code                       int
+	}{
+		"server":                   {server + "," + key, two, "BLOCKER This server would not federate", 2},
+		"server, one datacenter":   {server + "," + key, one, "WARNING This server would not federate", 0},
+		"direct federation":        {server, two, "", 0},
+		"Lictor with leftover key": {server + "," + key + "," + lictor, two, "", 0},
+		"client":                   {"", two, "WARNING The checks for federation through mesh gateways did not run", 0},
+		"Lictor client with key":   {key + "," + lictor, two, "WARNING The checks for federation through mesh gateways did not run", 0},
+		"client, one datacenter":   {"", one, "", 0},
+	} {
+		address := fakeConsulAPI(t, "../../raftstore/testdata/consul-1.21.snap", map[string]any{
+			"agent/self": "{" + tc.self + "}", "agent/members": members, "operator/autopilot/health": `{"Healthy":true}`,
+			"catalog/datacenters": tc.datacenters, "catalog/nodes": `[]`, "connect/ca/configuration": `{"Provider":"consul"}`,
+		})
+		file := filepath.Join(t.TempDir(), "consul.hcl")
+		if err := os.WriteFile(file, []byte(`data_dir = "data" bind_addr = "127.0.0.1" server = true`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		code, out, stderr := invoke("migrate", "check", "-http-addr="+address, "-config-file="+file)
+		if code != tc.code || !strings.Contains(out, tc.finding) || strings.Contains(out, "mesh gateways") != (tc.finding != "") {
+			t.Errorf("%s: exit code %d\n%s%s", name, code, out, stderr)
 		}
 	}
 }

@@ -34,18 +34,25 @@ type clusterCheck struct {
 // run fails only if the agent cannot be queried at all. A check that cannot complete is a blocker.
 func (k *clusterCheck) run(ctx context.Context) error {
 	var self struct {
-		Config      struct{ Version string }
-		DebugConfig agentDefaults
-		XDS         struct{ SupportedProxies struct{ Envoy []string } }
-		Stats       struct {
-			LAN poolStatus `json:"serf_lan"`
+		Config struct {
+			Version string
+			Server  bool
+		}
+		DebugConfig struct {
+			agentDefaults
+			WANGateways bool `json:"ConnectMeshGatewayWANFederationEnabled"` // no gossip tag shows it
+		}
+		XDS   struct{ SupportedProxies struct{ Envoy []string } }
+		Stats struct {
+			Build struct{ Lictor *string }
+			LAN   poolStatus `json:"serf_lan"`
 		}
 	}
 	if err := k.client.Get(ctx, "/v1/agent/self", nil, &self); err != nil {
 		return err
 	}
 	k.encrypted = self.Stats.LAN.Encrypted == "true"
-	k.envoyVersions, k.defaults = self.XDS.SupportedProxies.Envoy, self.DebugConfig
+	k.envoyVersions, k.defaults = self.XDS.SupportedProxies.Envoy, self.DebugConfig.agentDefaults
 	k.checkAutoCertGRPC(consulversion.Of(self.Config.Version))
 	for _, step := range []struct {
 		subject string
@@ -59,6 +66,12 @@ func (k *clusterCheck) run(ctx context.Context) error {
 			k.block(fmt.Sprintf("Failed to check the %s: %v", step.subject, err), "Use a management token, and make sure that the cluster has a leader.")
 		}
 	}
+	if !self.Config.Server && k.federated {
+		k.warn("The checks for federation through mesh gateways did not run, because a client agent cannot see whether the servers use it.",
+			"If they do, run the check against each server, with its configuration.")
+	} else if self.DebugConfig.WANGateways && self.Stats.Build.Lictor == nil { // on Lictor, the key can be a leftover without effect
+		k.checkGatewayFederation()
+	}
 	if strings.Contains(self.Config.Version, "+ent") {
 		k.warn("The agent runs Consul Enterprise.", "Check that you do not depend on Sentinel policies, which Lictor does not enforce.")
 	}
@@ -71,7 +84,7 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 		return err
 	}
 	k.members = map[string]apiclient.Member{}
-	var failed, legacyACLs, gatewayFederation []string
+	var failed, legacyACLs []string
 	for _, m := range members {
 		if m.State() == "left" {
 			continue
@@ -80,9 +93,6 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 		if m.State() == "failed" {
 			failed = append(failed, m.Name)
 		}
-		if m.IsServer() && m.Tags["wanfed"] == "1" {
-			gatewayFederation = append(gatewayFederation, m.Name)
-		}
 		if m.IsServer() && m.Tags["acls"] == "2" {
 			legacyACLs = append(legacyACLs, m.Name)
 		}
@@ -90,7 +100,6 @@ func (k *clusterCheck) checkMembers(ctx context.Context) error {
 	k.checkVersions()
 	k.checkStrictPermissions()
 	reportNames(k.block, legacyACLs, "Servers are in legacy ACL mode", "Finish the upgrade to the ACL system of Consul 1.4.")
-	k.checkGatewayFederation(gatewayFederation)
 	reportNames(k.warn, failed, "Agents have failed", "Restart or force-leave them. Nodes that do not rejoin after the cutover are deregistered.")
 	return nil
 }

@@ -95,6 +95,8 @@ func (k *clusterCheck) checkCutoverToken(ctx context.Context) error {
 	const problem, remedy = "Before the restore, a Lictor server could not verify your token", ", or set acl.tokens.initial_management to your token."
 	switch secondary := c.Primary() != ""; {
 	case self.SecretID == c.ACL.Tokens.InitialManagement, secondary && !self.Local && len(c.Federate.RetryJoin) > 0:
+	case secondary && !self.Local && !c.ACL.TokenReplication && c.Mesh.Connect.WANGateways: // retry_join_wan would turn that off
+		k.warn(problem+", which only the primary datacenter stores.", "Set acl.tokens.initial_management to your token.")
 	case secondary && !self.Local && !c.ACL.TokenReplication:
 		k.warn(problem+", which only the primary datacenter stores.", "List the primary's servers in retry_join_wan"+remedy)
 	case !slices.Contains(self.Policies, link{datadir.ManagementPolicyID}):

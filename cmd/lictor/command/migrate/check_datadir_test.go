@@ -31,6 +31,7 @@ func TestCheckDataDir(t *testing.T) {
 		"secondary":                       {config: secondary, warning: "retry_join_wan"},
 		"secondary that joins":            {config: secondary + `retry_join_wan = ["127.0.0.1"]`},
 		"secondary with all tokens":       {config: secondary + `acl { enable_token_replication = true }`},
+		"secondary behind gateways":       {config: secondary + `connect { enable_mesh_gateway_wan_federation = true }`, warning: "stores. Set acl.tokens"},
 		"no persistence":                  {config: unpersisted, warning: "do not carry over"},
 		"no replication token": {config: secondary + unpersisted + `acl { tokens { default = "x" initial_management = "s3cret" } }`,
 			blocker: "no replication token"},

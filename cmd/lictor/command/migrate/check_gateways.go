@@ -13,22 +13,23 @@ import (
 const gatewayFederationGuide = "See docs/reference/migration.md#federation-through-mesh-gateways."
 
 // checkGatewayFederation checks that a Lictor server can take the place of those that federate through mesh gateways.
-func (k *clusterCheck) checkGatewayFederation(servers []string) {
-	if len(servers) == 0 {
-		return
+func (k *clusterCheck) checkGatewayFederation() {
+	report := k.warn // as in the cutover, a single datacenter does not need the feature
+	if k.federated {
+		report = k.block
 	}
-	reportNames(k.warn, servers, "Servers federate through mesh gateways, which Lictor's tests have not run with Consul",
+	k.warn("The servers are set to federate through mesh gateways. Lictor was run in such a federation only with Consul 1.16.4.",
 		"Rehearse the cutover on a copy of the federation. "+gatewayFederationGuide)
 	switch c := k.config; {
 	case c == nil || !c.Server.Server:
 		k.warn("The servers' settings and certificates for federation through mesh gateways were not checked.",
 			"Run the check with the configuration of each Lictor server.")
 	case !c.WantsGatewayFederation():
-		k.block("This server would not federate through mesh gateways, and could not reach the other datacenters.",
+		report("This server would not federate through mesh gateways, and could not reach the other datacenters.",
 			"Set connect.enable_mesh_gateway_wan_federation, and correct the cause of any warning about that key. "+gatewayFederationGuide)
 	default:
 		if err := checkGatewayCertificate(c); err != nil {
-			k.block(fmt.Sprintf("The server's certificate does not work through mesh gateways: %v.", err),
+			report(fmt.Sprintf("The server's certificate does not work through mesh gateways: %v.", err),
 				"Issue one with \"lictor tls cert create -server -node NAME\". "+gatewayFederationGuide)
 		}
 	}

@@ -31,6 +31,7 @@ func TestCheckOfGatewayFederation(t *testing.T) {
 		"primary":           {settings: key, names: both},
 		"secondary":         {settings: secondary, names: both},
 		"wildcard":          {settings: key, names: []string{both[0], "*." + both[0]}},
+		"capitals and dots": {settings: key + `node_name = "S1.Rack"`, names: []string{both[0], "s1.rack." + both[0]}},
 		"client":            {names: both},
 		"no key":            {settings: "server = true", names: both, blocker: "would not federate"},
 		"retry_join_wan":    {settings: key + `retry_join_wan = ["192.0.2.1"]`, names: both, blocker: "would not federate"},
@@ -49,13 +50,14 @@ func TestCheckOfGatewayFederation(t *testing.T) {
 			}
 			return file
 		}
-		const common = `data_dir = "data" bind_addr = "127.0.0.1" node_name = "s1" tls { internal_rpc { ca_file = %q cert_file = %q key_file = %q } } %s`
+		const common = `data_dir = "data" bind_addr = "127.0.0.1" node_name = "s1" tls { defaults { ca_file = %q cert_file = %q key_file = %q } }`
 		k := clusterCheck{checkReport: &checkReport{}}
-		k.config = k.checkConfig([]string{write(fmt.Appendf(nil, common, write(authority.Cert), write(leaf.Cert), write(leaf.Key), c.settings))})
-		if k.checkGatewayFederation(nil); len(k.Blockers) > 0 {
-			t.Errorf("%s: blockers without such a federation: %v", name, k.Blockers)
+		k.config = k.checkConfig([]string{write(fmt.Appendf(nil, common, write(authority.Cert), write(leaf.Cert), write(leaf.Key))), write([]byte(c.settings))})
+		if k.checkGatewayFederation(); len(k.Blockers) > 0 || !strings.Contains(fmt.Sprint(k.Warnings), c.blocker) {
+			t.Errorf("%s: a single datacenter has the blockers %v and the warnings %v", name, k.Blockers, k.Warnings)
 		}
-		k.checkGatewayFederation([]string{"s1"})
+		k.federated = true
+		k.checkGatewayFederation()
 		if (len(k.Blockers) > 0) != (c.blocker != "") || !strings.Contains(fmt.Sprint(k.Blockers), c.blocker) {
 			t.Errorf("%s: blockers %v, want %q", name, k.Blockers, c.blocker)
 		}
