@@ -74,15 +74,16 @@ func federationList(ctx context.Context, a *Adapter, args *QueryRequest) (Federa
 	return reply, err
 }
 
-type federationGatewaysReply struct {
+// FederationGatewaysReply is the reply of FederationState.ListMeshGateways.
+type FederationGatewaysReply struct {
 	DatacenterNodes map[string][]HealthEntry
 	QueryMeta
 }
 
-func federationListMeshGateways(ctx context.Context, a *Adapter, args *QueryRequest) (federationGatewaysReply, error) {
+func federationListMeshGateways(ctx context.Context, a *Adapter, args *QueryRequest) (FederationGatewaysReply, error) {
 	gateways, meta, err := readAllDatacenters(ctx, a, args, readMeshGateways)
 	maps.DeleteFunc(gateways, func(_ string, entries []HealthEntry) bool { return len(entries) == 0 })
-	return federationGatewaysReply{gateways, meta}, err
+	return FederationGatewaysReply{gateways, meta}, err
 }
 
 func readMeshGateways(ctx context.Context, a *Adapter, r *QueryRequest) ([]HealthEntry, QueryMeta, error) {

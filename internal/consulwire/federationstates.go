@@ -86,9 +86,9 @@ func storedList(ctx context.Context, a *Adapter, args *QueryRequest) (Federation
 	return FederationListReply{ConvertRows(states, ToFederationState), meta}, err
 }
 
-func storedMeshGateways(ctx context.Context, a *Adapter, args *QueryRequest) (federationGatewaysReply, error) {
+func storedMeshGateways(ctx context.Context, a *Adapter, args *QueryRequest) (FederationGatewaysReply, error) {
 	states, meta, err := query(ctx, a, args, federationstate.GatewaysQuery, struct{}{})
-	reply := federationGatewaysReply{map[string][]HealthEntry{}, meta}
+	reply := FederationGatewaysReply{map[string][]HealthEntry{}, meta}
 	for _, s := range states.Rows {
 		reply.DatacenterNodes[s.Datacenter] = ConvertRows(s.MeshGateways, ToHealthEntry)
 	}

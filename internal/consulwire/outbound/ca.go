@@ -29,7 +29,7 @@ var caReads = []namedTranslation{
 
 func readRoots(ctx context.Context, c *call, _ *struct{}) (*ca.Roots, wire.QueryMeta, error) {
 	reply, err := invoke[wire.CARootsReply](ctx, c, "ConnectCA.Roots", c.QueryRequest)
-	return &ca.Roots{ActiveRootID: reply.ActiveRootID, TrustDomain: reply.TrustDomain, Roots: reply.Roots}, reply.QueryMeta, err
+	return &ca.Roots{ActiveRootID: reply.ActiveRootID, TrustDomain: reply.TrustDomain, Roots: reply.Roots, FromConsul: true}, reply.QueryMeta, err
 }
 
 // readActiveRoots is readRoots, but fails until the CA is initialized.

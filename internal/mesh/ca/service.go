@@ -28,6 +28,8 @@ type Roots struct {
 	PeerMesh bool `json:"-" msg:"PeerMesh,omitempty"`
 	// GatewayFederation means the same for WAN federation through mesh gateways.
 	GatewayFederation bool `json:"-" msg:"GatewayFederation,omitempty"`
+	// FromConsul means that a Consul server sent the roots, so the three fields above say nothing.
+	FromConsul bool `json:"-" msg:"FromConsul,omitempty"`
 }
 
 // csrDomain returns the trust domain to expect in a CSR that names host. A former one is accepted, because the agent's cached

@@ -12,8 +12,8 @@ import (
 func (z *Roots) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// check for omitted fields
-	zb0001Len := uint32(6)
-	var zb0001Mask uint8 /* 6 bits */
+	zb0001Len := uint32(7)
+	var zb0001Mask uint8 /* 7 bits */
 	_ = zb0001Mask
 	if z.Origin == nil {
 		zb0001Len--
@@ -26,6 +26,10 @@ func (z *Roots) MarshalMsg(b []byte) (o []byte, err error) {
 	if z.GatewayFederation == false {
 		zb0001Len--
 		zb0001Mask |= 0x20
+	}
+	if z.FromConsul == false {
+		zb0001Len--
+		zb0001Mask |= 0x40
 	}
 	// variable map header, size zb0001Len
 	o = append(o, 0x80|uint8(zb0001Len))
@@ -78,6 +82,11 @@ func (z *Roots) MarshalMsg(b []byte) (o []byte, err error) {
 			// string "GatewayFederation"
 			o = append(o, 0xb1, 0x47, 0x61, 0x74, 0x65, 0x77, 0x61, 0x79, 0x46, 0x65, 0x64, 0x65, 0x72, 0x61, 0x74, 0x69, 0x6f, 0x6e)
 			o = msgp.AppendBool(o, z.GatewayFederation)
+		}
+		if (zb0001Mask & 0x40) == 0 { // if not omitted
+			// string "FromConsul"
+			o = append(o, 0xaa, 0x46, 0x72, 0x6f, 0x6d, 0x43, 0x6f, 0x6e, 0x73, 0x75, 0x6c)
+			o = msgp.AppendBool(o, z.FromConsul)
 		}
 	}
 	return
@@ -177,6 +186,12 @@ func (z *Roots) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "GatewayFederation")
 				return
 			}
+		case "FromConsul":
+			z.FromConsul, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "FromConsul")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -205,6 +220,6 @@ func (z *Roots) Msgsize() (s int) {
 	} else {
 		s += z.Origin.Msgsize()
 	}
-	s += 9 + msgp.BoolSize + 18 + msgp.BoolSize
+	s += 9 + msgp.BoolSize + 18 + msgp.BoolSize + 11 + msgp.BoolSize
 	return
 }

@@ -37,6 +37,9 @@ type RemoteServers struct {
 
 // federationRoutes reads local data only. Its result is empty unless federation through mesh gateways is in effect.
 func (b *builder) federationRoutes() federationstate.Routes {
+	if b.Roots != nil && b.Roots.FromConsul {
+		return b.routesFromConsul()
+	}
 	if b.Roots == nil || !b.Roots.GatewayFederation {
 		return federationstate.Routes{}
 	}

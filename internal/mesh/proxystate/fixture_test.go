@@ -47,6 +47,8 @@ type cluster struct {
 
 	peerMesh bool // the cluster has used mesh traffic between peers; set it before a proxy connects or a peering changes
 
+	editRoots func(*ca.Roots) // runs under mu, and again when a node changes; may be nil
+
 	mu         sync.Mutex        // guards the fields below
 	tokens     map[string]string // rules by secret
 	down       bool
@@ -86,6 +88,10 @@ func (c *cluster) roots(tx *state.Tx, az acl.Authorizer, q *struct{}) (*ca.Roots
 	if err == nil {
 		_, at := catalog.PeerMeshes(tx)
 		roots.PeerMesh, index = c.peerMesh, max(index, at)
+	}
+	if err == nil && c.editRoots != nil {
+		c.update(func() { c.editRoots(roots) })
+		index = max(index, tx.Changed("nodes"))
 	}
 	return roots, index, err
 }
@@ -189,11 +195,13 @@ type proxy struct {
 	watch *Watch
 	az    acl.Authorizer
 	last  string
+
+	describe func(*Snapshot, error) string
 }
 
 func (c *cluster) connect(id Identity) *proxy {
 	id.ID = "proxy"
-	p := &proxy{cluster: c, watch: c.manager.Watch(id)}
+	p := &proxy{cluster: c, watch: c.manager.Watch(id), describe: describe}
 	c.update(func() { p.az = authorizer(c.tokens[id.Token]) })
 	c.Cleanup(p.close)
 	return p
@@ -213,7 +221,7 @@ func (p *proxy) expect(want ...string) {
 	for end := time.After(3 * maxBackoff); end != nil; {
 		select {
 		case <-p.watch.Changed():
-			if text := describe(p.watch.Snapshot(p.az)); text != "" && text != p.last {
+			if text := p.describe(p.watch.Snapshot(p.az)); text != "" && text != p.last {
 				got, p.last = append(got, text), text
 			}
 		case <-end:

@@ -50,18 +50,24 @@ func startClientOnPlayback(t *testing.T) (*Server, *playback) {
 
 // joinConsulServer announces a Consul server with an RPC port and a gossip port, and starts a client agent that has joined it.
 func joinConsulServer(t *testing.T, ports []int, settings string) *Server {
-	pool, err := gossip.New(gossip.Config{Kind: gossip.LAN, NodeName: "s1", BindAddr: "127.0.0.1", BindPort: ports[1], Tags: gossip.Tags{
-		Server: true, Datacenter: "dc1", ID: "11111111-0000-0000-0000-000000000001", Build: "1.21.4:59b8b905", Ports: gossip.Ports{Server: ports[0]}}})
+	client, _ := joinConsulWithTags(t, gossip.Tags{Build: "1.21.4:59b8b905", Ports: gossip.Ports{Server: ports[0]}}, ports[1], settings)
+	return client
+}
+
+// joinConsulWithTags is joinConsulServer with a choice of tags. It also returns the server's gossip pool.
+func joinConsulWithTags(t *testing.T, tags gossip.Tags, gossipPort int, settings string) (*Server, *gossip.Pool) {
+	tags.Server, tags.Datacenter, tags.ID = true, "dc1", "11111111-0000-0000-0000-000000000001"
+	pool, err := gossip.New(gossip.Config{Kind: gossip.LAN, NodeName: "s1", BindAddr: "127.0.0.1", BindPort: gossipPort, Tags: tags})
 	must(t, err)
 	must(t, pool.Start())
 	t.Cleanup(func() { must(t, pool.Stop()) })
 	client := launchAgent(t, false, fmt.Sprintf(`node_name = "c1" data_dir = %q retry_join = ["127.0.0.1:%d"] leave_on_terminate = false`,
-		t.TempDir(), ports[1]), settings)
+		t.TempDir(), gossipPort), settings)
 	Eventually(t, "the client finds the server", func() bool {
 		_, body := client.TryHTTP("", "GET", "/v1/status/leader", "")
 		return strings.Contains(body, `"127.0.0.1:`)
 	})
-	return client
+	return client, pool
 }
 
 func (p *playback) serve(conn net.Conn) {
