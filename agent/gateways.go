@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -201,7 +202,10 @@ func (a *Agent) gatewayStatus() wanroute.Status {
 	if !s.InEffect {
 		return s
 	}
-	s.LocalGateways, s.PrimaryGateways, s.JoinError = addressesOf(g.localRoutes()), g.primary.Gateways(), g.primary.Failure()
+	s.LocalGateways, s.PrimaryGateways = addressesOf(g.localRoutes()), g.primary.Gateways()
+	if err := g.primary.Failure(); err != nil {
+		s.JoinError, s.JoinRefused = err.Error(), errors.Is(err, join.ErrRefused)
+	}
 	names := append(a.server.Federation.DatacenterNames(), s.PrimaryDatacenter)
 	states, _ := federationstate.All(a.server.Raft.DB().ReadUnwatched())
 	for _, state := range states {

@@ -63,13 +63,14 @@ type gatewaySource struct{}
 func (gatewaySource) Network() string { return "pipe" }
 func (gatewaySource) String() string  { return "pipe" }
 
-// JoinThroughGateways is Reconnect with any server of a remote datacenter, whatever GatewayTransport.Serves reports. If the first
-// dial fails, it returns the error of GatewayTransport.Dial.
+// JoinThroughGateways joins any server of a remote datacenter if check accepts its members, whatever GatewayTransport.Serves reports.
+// Unlike Reconnect, it brings back servers that left, because a primary's servers join nobody by themselves. If the first dial
+// fails, it returns the error of GatewayTransport.Dial.
 func (p *Pool) JoinThroughGateways(ctx context.Context, datacenter string, check func([]Member) error) error {
 	if !p.admission.gatewaysInEffect() {
 		return fmt.Errorf("join datacenter %q: %w", datacenter, errNoGateway)
 	}
-	err := p.Reconnect(ctx, []string{anyServerOf(datacenter)}, check)
+	err := p.await(ctx, func() error { return p.joinDatacenter(ctx, datacenter, check) })
 	var dial dialError
 	switch {
 	case err == nil:
@@ -78,6 +79,19 @@ func (p *Pool) JoinThroughGateways(ctx context.Context, datacenter string, check
 		return dial.cause
 	}
 	return gatewayJoinError{datacenter, err}
+}
+
+func (p *Pool) joinDatacenter(ctx context.Context, datacenter string, check func([]Member) error) error {
+	target := anyServerOf(datacenter)
+	remote, err := p.listMembers(p.instance.Load().transport, target, reconnectListTimeout)
+	if err != nil {
+		return err
+	}
+	if err := check(remote); err != nil {
+		return fmt.Errorf("join %s: %w", target, err)
+	}
+	_, err = p.join(ctx, []string{target}, !isSamePool(p.Members(), remote, p.cfg.memberName()))
+	return err
 }
 
 // anyServerOf returns a join address without a node name. The gateways choose the server.

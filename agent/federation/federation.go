@@ -39,6 +39,8 @@ type Config struct {
 	InCutover func() bool
 	// IsEnrolled reports whether the replicated state lists a datacenter as a member, so that it exists even if gossip lacks it. It may be nil.
 	IsEnrolled func(datacenter string) bool
+	// ThroughGateways reports whether federation through mesh gateways is in effect. It may be nil.
+	ThroughGateways func() bool
 }
 
 // Federation routes a server's cross-datacenter RPCs. It tracks remote servers through WAN gossip, and local servers as
@@ -70,6 +72,7 @@ func (f *Federation) WatchWAN(events <-chan gossip.Event) {
 				f.set(f.cfg.WAN.Servers())
 			default:
 				f.update(e)
+				f.recallLocalServer(e)
 			}
 		case <-tick.C:
 			f.set(f.cfg.WAN.Servers())

@@ -39,6 +39,19 @@ func (f *Federation) FloodJoin(m gossip.Member) {
 	})
 }
 
+// recallLocalServer joins a local server again that WAN gossip has dropped while LAN gossip lists it as alive. After all servers
+// here have left and come back, a secondary behind mesh gateways repeats their leaves, and nobody gossips to a member that left.
+func (f *Federation) recallLocalServer(e gossip.Event) {
+	name, local := strings.CutSuffix(e.Member.Name, "."+f.cfg.Datacenter)
+	dropped := e.Type == gossip.MemberLeave || e.Type == gossip.MemberFail
+	if !local || !dropped || f.cfg.ThroughGateways == nil || !f.cfg.ThroughGateways() {
+		return
+	}
+	if m, ok := f.cfg.LAN.Member(name); ok {
+		f.FloodJoin(m)
+	}
+}
+
 // RemoveLeftServer force-leaves a server that has left the LAN pool but is failed in the WAN pool, in the background. A
 // force-leave on a client agent reaches only the LAN pool.
 func (f *Federation) RemoveLeftServer(m gossip.Member) {

@@ -24,6 +24,9 @@ const (
 	primaryWarnInterval = 5 * time.Minute
 )
 
+// ErrRefused ends the error of a join that only an operator may do.
+var ErrRefused = errors.New("behind mesh gateways, the command is lictor join -wan NODE.DC/ADDRESS")
+
 // A Primary joins the primary datacenter through its mesh gateways. The exported fields must not change after the first call.
 type Primary struct {
 	Datacenter string
@@ -37,7 +40,7 @@ type Primary struct {
 
 	mu         sync.Mutex // guards the fields below
 	discovered []string   // by the cloud auto-join entries
-	failure    string
+	failure    error
 }
 
 // Gateways returns primary_gateways as host:port, with the results of the last cloud discovery. It does not block, and never returns nil.
@@ -57,8 +60,8 @@ func (p *Primary) Gateways() []string {
 	return addresses
 }
 
-// Failure returns why the last join failed, or "" while a server of the primary is alive.
-func (p *Primary) Failure() string {
+// Failure returns why the last join failed, or nil while a server of the primary is alive.
+func (p *Primary) Failure() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.failure
@@ -68,9 +71,7 @@ func (p *Primary) setFailure(err error) {
 	p.Problems.Report(problem.WANJoinFailed, "primary_gateways", err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.failure = ""; err != nil {
-		p.failure = err.Error()
-	}
+	p.failure = err
 }
 
 // Run joins whenever wanted is true and the goal's pool has no live server of the primary, until ctx ends. As with retry_join_wan,
@@ -86,7 +87,7 @@ func (p *Primary) Run(ctx context.Context, goal *WANGoal, wanted func() bool) {
 			return nil
 		}
 		if err := goal.check(remote); err != nil {
-			return fmt.Errorf("%w; behind mesh gateways, restart this server instead", err)
+			return fmt.Errorf("%w; %w", err, ErrRefused)
 		}
 		return nil
 	}

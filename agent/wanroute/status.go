@@ -36,6 +36,7 @@ type Status struct {
 	LocalGateways     []string // the addresses of this datacenter's gateways that expose the servers
 	PrimaryGateways   []string // primary_gateways, after cloud discovery
 	JoinError         string   // why the last join of the primary failed; empty while one of its servers is alive
+	JoinRefused       bool     // that join needs an operator, because the primary may be a new cluster
 	Datacenters       []DatacenterStatus
 }
 

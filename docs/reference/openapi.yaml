@@ -10936,6 +10936,9 @@ components:
         JoinError:
           description: why the last join of the primary failed; empty while one of its servers is alive
           type: string
+        JoinRefused:
+          description: that join needs an operator, because the primary may be a new cluster
+          type: boolean
         LocalGateways:
           description: the addresses of this datacenter's gateways that expose the servers
           items: {type: string}
