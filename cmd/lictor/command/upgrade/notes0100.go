@@ -13,6 +13,9 @@ func notesOf0100() []area {
 			{"routed-names", before, nil,
 				"If you export `*` to a peering with mesh traffic, delete the resolvers, routers and splitters of names that the peer should not see. " +
 					"Such a name is now exported without instances too, and counts toward the peer's limit of 10,000 names."},
+			{"leftover-resolvers", before, nil,
+				"If a service has left the mesh of consul-k8s, delete its resolver. " +
+					"Otherwise [transparent proxies](docs/mesh/envoy.md#transparent-proxy) answer calls to its cluster IP with 503, instead of passing them through."},
 		}},
 		{"WAN federation", []note{
 			// A predicate would change the exit code for a federation that works with leftover keys, and needs no action.
