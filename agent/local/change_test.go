@@ -92,12 +92,12 @@ func begin(fn func() error) chan error {
 	return result
 }
 
-// beginHung runs fn until its first fsync, which blocks. Other fsyncs proceed.
+// beginHung runs fn until its first fsyncs, which block. Other fsyncs proceed.
 func (d *diskFixture) beginHung(fn func() error) (finish func()) {
 	hung, release := d.hang()
 	result := begin(fn)
-	if len(hung) != 1 {
-		d.t.Fatalf("%d fsyncs are in flight, want 1", len(hung))
+	if len(hung) == 0 {
+		d.t.Fatal("no fsync is in flight")
 	}
 	d.beforeSync(nil)
 	return func() { release(); d.must(<-result) }
@@ -302,18 +302,10 @@ func TestConcurrentChangesShareDirectorySyncs(t *testing.T) {
 func TestPowerLossDuringChangeLosesNoCheck(t *testing.T) {
 	for _, name := range []string{"replace", "move check", "deregister"} {
 		onDisk(t, func(t *testing.T, d *diskFixture) {
-			change := d.relatedChanges()[name]
-			d.beforeSync(func(path string) error {
-				for _, retained := range [][]string{nil, {"services"}, {"checks"}, {"services", "checks"}} {
-					got := d.afterPowerLoss(retained...)
-					hasCheck := slices.Contains(got, "c@web") || slices.Contains(got, "c@db") || slices.Contains(got, "new@web")
-					if !hasCheck && (name != "deregister" || len(got) > 0) {
-						t.Errorf("%s: a power loss before the fsync of %s leaves %v", name, path, got)
-					}
-				}
-				return nil
+			d.atEachPowerLoss(d.relatedChanges()[name], func(got []string) bool {
+				hasCheck := slices.Contains(got, "c@web") || slices.Contains(got, "c@db") || slices.Contains(got, "new@web")
+				return hasCheck || (name == "deregister" && len(got) == 0)
 			})
-			d.must(change())
 			d.wantConsistent()
 		})
 	}
@@ -324,13 +316,8 @@ func TestFailedFsyncIsRepaired(t *testing.T) {
 		for good := range fsyncs {
 			t.Run(fmt.Sprint(name, " after ", good), func(t *testing.T) {
 				onDisk(t, func(t *testing.T, d *diskFixture) {
-					change, calls := d.relatedChanges()[name], 0
-					d.beforeSync(func(string) error {
-						if calls++; calls > good {
-							return errDisk
-						}
-						return nil
-					})
+					change := d.relatedChanges()[name]
+					d.failAfter(good)
 					if err := change(); !errors.Is(err, errDisk) {
 						t.Errorf("got %v, want the disk error", err)
 					}

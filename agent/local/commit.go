@@ -1,11 +1,13 @@
 package local
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"lictor/internal/foundation/sys/atomicfile"
 )
@@ -14,7 +16,7 @@ import (
 type fileUpdate struct {
 	key
 	content record // nil deletes the file
-	resync  bool   // an earlier deletion may not be durable
+	resync  bool   // an earlier change may not be durable
 }
 
 func (k kind) dir() string {
@@ -39,12 +41,18 @@ func (s *store) commit(updates []fileUpdate) (modified bool, err error) {
 			}
 		}
 	}()
+	maySkip := slices.ContainsFunc(updates, func(u fileUpdate) bool { return u.content != nil }) && s.syncInherited()
+	var stages []func() error
 	for i, u := range updates {
 		if u.content != nil {
-			if staged[i], err = s.stage(s.path(u.kind.dir(), u.id), u.content); err != nil {
-				return false, err
-			}
+			stages = append(stages, func() (err error) {
+				staged[i], err = s.stage(s.path(u.kind.dir(), u.id), u.content, maySkip && !u.resync)
+				return err
+			})
 		}
+	}
+	if err := s.together(stages); err != nil {
+		return false, err
 	}
 	if err := s.publish(serviceKind, updates, staged); err != nil {
 		return true, err
@@ -52,11 +60,32 @@ func (s *store) commit(updates []fileUpdate) (modified bool, err error) {
 	return true, s.publish(checkKind, updates, staged)
 }
 
-// stage writes and syncs a temporary file beside path. It returns the file's name if it was created, also on error.
-func (s *store) stage(path string, value record) (string, error) {
+// syncInherited reports whether the files of the previous run are durable, and tries to make them so. That run may have died between
+// a rename and its directory's sync.
+func (s *store) syncInherited() bool {
+	if s.inheritedSynced.Load() {
+		return true
+	}
+	for _, dir := range []string{"", serviceKind.dir(), checkKind.dir()} {
+		if s.syncDir(filepath.Join(s.dir, dir)) != nil {
+			return false // the commit then writes every file, and reports its own errors
+		}
+	}
+	s.inheritedSynced.Store(true)
+	return true
+}
+
+// stage writes and syncs a temporary file beside path, unless skipEqual is set and path has that content. Encrypted content is never
+// equal. It returns the file's name if it was created, also on error.
+func (s *store) stage(path string, value record, skipEqual bool) (string, error) {
 	content, err := s.encode(path, value)
 	if err != nil {
 		return "", err
+	}
+	if skipEqual {
+		if saved, err := os.ReadFile(path); err == nil && bytes.Equal(saved, content) {
+			return "", nil
+		}
 	}
 	var f *os.File
 	err = s.withDirs(func() (err error) {
@@ -76,7 +105,7 @@ func (s *store) stage(path string, value record) (string, error) {
 func (s *store) publish(k kind, updates []fileUpdate, staged []string) error {
 	changed := false
 	for i, u := range updates {
-		if u.kind != k {
+		if u.kind != k || (u.content != nil && staged[i] == "") {
 			continue
 		}
 		var err error

@@ -6,12 +6,17 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 )
 
 // maxConcurrentChanges limits the changes in flight, and with them the open files and the threads that a hung disk blocks.
 const maxConcurrentChanges = 32
+
+// maxBorrowedSlots limits the slots that all changes together use for further fsyncs, so that a hung disk leaves most to other changes.
+const maxBorrowedSlots = 8
 
 // A lockTable has a first-come, first-served lock for each key. It stores only the locks that are held or awaited.
 type lockTable[K comparable] struct {
@@ -73,6 +78,7 @@ func (t *lockTable[K]) wait() {
 type changeLocks struct {
 	ids      lockTable[key]      // each guards a registration and its file
 	slots    *semaphore.Weighted // one for each change in flight
+	borrowed atomic.Int32        // slots that together holds or asks for
 	ttlFiles lockTable[string]   // by path; each guards a file in checks/state
 }
 
@@ -99,6 +105,24 @@ func (l *changeLocks) lock(ctx context.Context, keys []key) (unlock func(), err 
 		return nil, err
 	}
 	return func() { l.slots.Release(1); unlockIDs() }, nil
+}
+
+// together runs the tasks of a change, side by side as far as slots are free. It never waits for a slot, and returns one of the errors.
+func (l *changeLocks) together(tasks []func() error) (err error) {
+	var others errgroup.Group
+	for i := 0; i < len(tasks) && err == nil; i++ {
+		if l.borrowed.Add(1) <= maxBorrowedSlots && i < len(tasks)-1 && l.slots.TryAcquire(1) {
+			others.Go(func() error {
+				defer l.slots.Release(1)
+				defer l.borrowed.Add(-1)
+				return tasks[i]()
+			})
+			continue
+		}
+		l.borrowed.Add(-1)
+		err = tasks[i]()
+	}
+	return cmp.Or(others.Wait(), err)
 }
 
 // lockAll waits for the changes and heartbeats in flight, and then counts as holding every ID lock. Later heartbeats proceed.

@@ -33,6 +33,9 @@ type store struct {
 	syncFile func(*os.File) error
 	syncDir  func(dir string) error
 	dirSyncs [checkKind + 1]coalesce.Group[struct{}] // by kind
+	together func([]func() error) error              // see changeLocks.together
+
+	inheritedSynced atomic.Bool // see syncInherited
 
 	recreating sync.Mutex  // serializes recreateDirs
 	newDirs    atomic.Bool // recreateDirs has created a directory whose name may not be durable yet
