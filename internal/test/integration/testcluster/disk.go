@@ -11,6 +11,8 @@ type Disk struct {
 	delay atomic.Int64
 	full  atomic.Bool
 	hung  atomic.Bool
+
+	appends, fsyncs atomic.Int64 // only the WAL reports its fsyncs
 }
 
 // SetDelay makes each append take longer.
@@ -23,9 +25,13 @@ func (d *Disk) SetFull(full bool) { d.full.Store(full) }
 func (d *Disk) SetHung(hung bool) { d.hung.Store(hung) }
 
 func (d *Disk) fault(step string) error {
+	if step == "sync" {
+		d.fsyncs.Add(1)
+	}
 	if step != "store" { // other steps hold a mutex, and a goroutine that waits for a mutex stops fake time
 		return nil
 	}
+	d.appends.Add(1)
 	time.Sleep(time.Duration(d.delay.Load()))
 	for d.hung.Load() {
 		time.Sleep(100 * time.Millisecond)
