@@ -6,6 +6,7 @@ import (
 	"crypto/x509/pkix"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"lictor/internal/foundation/pki"
@@ -60,4 +61,38 @@ func TestLimitingCAs(t *testing.T) {
 			t.Errorf("%s: the CAs expire in %v days, want %v", name, got, c.want)
 		}
 	}
+}
+
+func TestLimitingCAsAreCachedUntilTheyCanChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const day = 24 * time.Hour
+		start := time.Now()
+		root := must(NewCA(CAOptions{CommonName: "root", Valid: day}))
+		key, leaf := must(tls.X509KeyPair(root.Cert, root.Key)), issue(root, "server", "dc1")
+		renew := func(from, to time.Duration) string {
+			c := *key.Leaf
+			c.NotBefore, c.NotAfter = start.Add(from*day), start.Add(to*day)
+			return must(pki.Sign(&c, &c, c.PublicKey, key.PrivateKey))
+		}
+		trusting := func(roots string) Config {
+			return testConfig(writeFiles(t, t.TempDir(), Pair{Cert: []byte(roots)}, leaf))
+		}
+		store := must(Open(trusting(renew(0, 7) + renew(2, 40))))
+		check := func(when string, want time.Duration) {
+			t.Helper()
+			if got := store.LimitingCAs()[0].Certificate.NotAfter.Sub(start); got != want*day {
+				t.Errorf("%s, the CA expires after %s, want %s", when, got, want*day)
+			}
+			if n := testing.AllocsPerRun(3, func() { time.Sleep(5 * time.Second); store.LimitingCAs() }); n > 0 {
+				t.Errorf("%s, a repeated call makes %v allocations, so it verifies chains again", when, n)
+			}
+		}
+		check("at first", 7)
+		time.Sleep(2 * day)
+		check("once the renewal is valid", 40)
+		if err := store.Load(trusting(renew(0, 30))); err != nil {
+			t.Fatal(err)
+		}
+		check("after a reload", 30)
+	})
 }

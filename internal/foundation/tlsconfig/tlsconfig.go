@@ -53,6 +53,7 @@ type Store struct {
 	mu      sync.Mutex // serializes updates; never held while files are read
 	current atomic.Pointer[state]
 	watched *Files // of the last attempt; guarded by mu
+	lastCAs atomic.Pointer[caSearch]
 }
 
 // A state is an immutable snapshot of a Store.
