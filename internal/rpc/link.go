@@ -29,7 +29,7 @@ type link struct {
 	queue      *sendQueue
 	endpoint   endpoint
 	interval   time.Duration                 // keepalive interval
-	shared     retry.Tick                    // zero on a server's links, of which thousands must not tick at once
+	shared     retry.Tick                    // aligns the keepalives
 	writerDone chan struct{}                 // closed when the writer goroutine has exited
 	received   atomic.Bool                   // whether data was read since the last tick
 	readSignal atomic.Pointer[chan struct{}] // closed and reset by the next read; nil if no ping is waiting
@@ -53,9 +53,9 @@ func newLink(conn net.Conn, frames *frameReader, queue *sendQueue, interval time
 	return l
 }
 
-// run reads frames until the link is closed, then waits for the writer goroutine.
-func (l *link) run() {
-	if !l.start() {
+// run reads frames until the link is closed, then waits for the writer goroutine. The first keepalive check is after firstTick.
+func (l *link) run(firstTick time.Duration) {
+	if !l.start(firstTick) {
 		return
 	}
 	for {
@@ -76,13 +76,13 @@ func (l *link) run() {
 }
 
 // start starts the writer goroutine and the keepalive timer. It returns false if the link is already closed.
-func (l *link) start() bool {
+func (l *link) start(firstTick time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
 		return false
 	}
-	l.timer = time.AfterFunc(l.interval, l.tick)
+	l.timer = time.AfterFunc(firstTick, l.tick)
 	go func() {
 		defer close(l.writerDone)
 		if err := l.queue.run(); err != nil {

@@ -220,7 +220,7 @@ func (p *Pool) connect(ctx context.Context, entry *poolEntry) {
 		return
 	}
 	if err == nil {
-		entry.conn.link.run()
+		entry.conn.link.run(p.config.Keepalive)
 		return
 	}
 	retry.Wait(p.ctx, nil, dialErrorTTL)

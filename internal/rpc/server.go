@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/foundation/retry"
 )
 
 // A Request is an incoming RPC.
@@ -41,6 +42,7 @@ type ServerConfig struct {
 	Log         *slog.Logger
 	Handshake   time.Duration // timeout for the hello exchange; default 5 s
 	Keepalive   time.Duration // interval between pings on a silent connection with calls in flight; default 2 s
+	Tick        retry.Tick    // aligns the keepalives, in groups; without it, each connection ticks on its own
 	MaxCalls    int           // concurrent calls per connection, and separately streams; default 16384
 	MaxArgs     int           // argument bytes per call; default 16 MiB
 	MaxPending  int           // argument bytes of all calls in flight per connection; default 64 MiB
@@ -62,9 +64,10 @@ type Server struct {
 	running sync.WaitGroup // listeners, connections and workers
 	workers workerPool
 
-	mu       sync.Mutex // guards the fields below and the closing of stopped
-	conns    map[servedConn]bool
-	draining bool // new connections are closed
+	mu         sync.Mutex // guards the fields below and the closing of stopped
+	conns      map[servedConn]bool
+	draining   bool  // new connections are closed
+	tickGroups []int // the number of connections in each; see joinTickGroup
 }
 
 // A servedConn is a serverConn or a serverTransfer.

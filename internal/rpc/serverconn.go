@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math/bits"
 	"net"
+	"slices"
 	"sync"
 	"time"
 )
@@ -47,8 +49,30 @@ func (c *serverConn) run() {
 		c.link.fail(err)
 		return
 	}
-	c.link.run()
+	defer c.joinTickGroup()()
+	c.link.run(c.link.shared.First(c.link.interval)) // The hello counts as data, so an early first tick takes no time from the peer.
 	c.running.Wait()
+}
+
+// tickGroupSize limits the connections whose keepalives share a wake-up, because a request may have to wait for their pings.
+const tickGroupSize = 16
+
+// joinTickGroup aligns the keepalives with the first group that has room. Groups tick at 0, 1/2, 1/4, 3/4, 1/8 and so on of the interval.
+func (c *serverConn) joinTickGroup() (leave func()) {
+	s := c.server
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	group := slices.IndexFunc(s.tickGroups, func(size int) bool { return size < tickGroupSize })
+	if group < 0 {
+		group, s.tickGroups = len(s.tickGroups), append(s.tickGroups, 0)
+	}
+	s.tickGroups[group]++
+	c.link.shared = s.config.Tick.Shifted(c.link.interval * time.Duration(bits.Reverse16(uint16(group))) >> 16)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.tickGroups[group]--
+	}
 }
 
 // serverHandshake exchanges hello frames with the client, and stores the name and version that it reports.

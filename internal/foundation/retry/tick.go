@@ -9,11 +9,24 @@ type Tick struct{ origin time.Time }
 // NewTick returns a Tick that counts from now.
 func NewTick() Tick { return Tick{time.Now()} }
 
-// Next returns how long a check with this period should wait. That is never longer than the period, and at most a sixteenth shorter,
-// because a check may also be a timeout. A new or delayed check therefore takes a few rounds to join the others.
-func (t Tick) Next(period time.Duration) time.Duration {
+// Shifted returns a Tick that comes earlier by d. The zero Tick stays zero.
+func (t Tick) Shifted(d time.Duration) Tick {
+	if t.origin.IsZero() {
+		return t
+	}
+	return Tick{t.origin.Add(-d)}
+}
+
+// First returns how long a check should wait to join the others at once. That is positive, and never longer than the period.
+func (t Tick) First(period time.Duration) time.Duration {
 	if t.origin.IsZero() || period <= 0 {
 		return period
 	}
-	return period - min(time.Since(t.origin)%period, period/16)
+	return period - time.Since(t.origin)%period
+}
+
+// Next returns how long a check with this period should wait. That is never longer than the period, and at most a sixteenth shorter,
+// because a check may also be a timeout. A new or delayed check therefore takes a few rounds to join the others.
+func (t Tick) Next(period time.Duration) time.Duration {
+	return max(t.First(period), period-period/16)
 }
