@@ -7,10 +7,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
+	"time"
 
 	"lictor/internal/foundation/sys/atomicfile"
 )
+
+// rewriteAfter is the age at which a repeated registration writes a file again, so that a cleaner of old files spares it.
+const rewriteAfter = time.Hour
 
 // A fileUpdate replaces or deletes the file of a service or check.
 type fileUpdate struct {
@@ -35,18 +38,22 @@ func (s *store) commit(updates []fileUpdate) (modified bool, err error) {
 	}
 	staged := make([]string, len(updates))
 	defer func() {
-		for _, path := range staged {
-			if err != nil && path != "" {
-				os.Remove(path) // if this fails, the next start removes it
+		for i, u := range updates {
+			if err != nil || u.content == nil {
+				s.committed.Delete(u.key)
+			} else if staged[i] != "" {
+				s.committed.Store(u.key, time.Now())
+			}
+			if err != nil && staged[i] != "" {
+				os.Remove(staged[i]) // if this fails, the next start removes it
 			}
 		}
 	}()
-	maySkip := slices.ContainsFunc(updates, func(u fileUpdate) bool { return u.content != nil }) && s.syncInherited()
 	var stages []func() error
 	for i, u := range updates {
 		if u.content != nil {
 			stages = append(stages, func() (err error) {
-				staged[i], err = s.stage(s.path(u.kind.dir(), u.id), u.content, maySkip && !u.resync)
+				staged[i], err = s.stage(s.path(u.kind.dir(), u.id), u.content, !u.resync && s.committedRecently(u.key))
 				return err
 			})
 		}
@@ -60,19 +67,11 @@ func (s *store) commit(updates []fileUpdate) (modified bool, err error) {
 	return true, s.publish(checkKind, updates, staged)
 }
 
-// syncInherited reports whether the files of the previous run are durable, and tries to make them so. That run may have died between
-// a rename and its directory's sync.
-func (s *store) syncInherited() bool {
-	if s.inheritedSynced.Load() {
-		return true
-	}
-	for _, dir := range []string{"", serviceKind.dir(), checkKind.dir()} {
-		if s.syncDir(filepath.Join(s.dir, dir)) != nil {
-			return false // the commit then writes every file, and reports its own errors
-		}
-	}
-	s.inheritedSynced.Store(true)
-	return true
+// committedRecently reports whether this process made a file durable within rewriteAfter. A file from before the start may never have
+// been synced: it may be a fresh copy, or the previous run may have died after its rename.
+func (s *store) committedRecently(k key) bool {
+	at, ok := s.committed.Load(k)
+	return ok && time.Since(at.(time.Time)) < rewriteAfter
 }
 
 // stage writes and syncs a temporary file beside path, unless skipEqual is set and path has that content. Encrypted content is never

@@ -74,7 +74,6 @@ func (d *diskFixture) restartAfterCrash(files map[string]map[string]string) {
 
 func TestFsyncsInTurn(t *testing.T) {
 	onDisk(t, func(t *testing.T, d *diskFixture) {
-		d.register(withChecks("first", 1, 0))
 		for _, c := range []struct {
 			name   string
 			change func() error
@@ -98,42 +97,32 @@ func TestFsyncsInTurn(t *testing.T) {
 
 func TestRegistrationRepeatedAfterACrashIsDurable(t *testing.T) {
 	for crashAt := range int64(4) {
-		for _, firstSyncFails := range []bool{false, true} {
-			onDisk(t, func(t *testing.T, d *diskFixture) {
-				d.register(withChecks("first", 1, 0))
-				var calls atomic.Int64
-				files := map[string]map[string]string{}
-				d.beforeSync(func(string) error {
-					n := calls.Add(1) - 1
-					if n == crashAt {
-						files["services"], files["checks"] = readFiles(filepath.Join(d.DataDir, "services")), readFiles(filepath.Join(d.DataDir, "checks"))
-					}
-					if n >= crashAt {
-						return errDisk // nothing becomes durable after the crash
-					}
-					return nil
-				})
-				if err := d.put(withCheck("web", 1, "c"))(); err == nil {
-					t.Fatal("the registration made fewer fsyncs than expected")
+		onDisk(t, func(t *testing.T, d *diskFixture) {
+			var calls atomic.Int64
+			files := map[string]map[string]string{}
+			d.beforeSync(func(string) error {
+				n := calls.Add(1) - 1
+				if n == crashAt {
+					files["services"], files["checks"] = readFiles(filepath.Join(d.DataDir, "services")), readFiles(filepath.Join(d.DataDir, "checks"))
 				}
-				d.restartAfterCrash(files)
-				defer d.Stop()
-
-				calls.Store(0)
-				d.beforeSync(func(string) error {
-					if calls.Add(1) == 1 && firstSyncFails {
-						return errDisk
-					}
-					return nil
-				})
-				d.must(d.put(withCheck("web", 1, "c"))())
-				d.wantConsistent()
-				d.must(d.put(withCheck("web", 1, "c"))())
-				if n := d.fsyncsInTurn(d.put(withCheck("web", 1, "c"))); n != 0 {
-					t.Errorf("an unchanged registration still waits for %d fsyncs", n)
+				if n >= crashAt {
+					return errDisk // nothing becomes durable after the crash
 				}
+				return nil
 			})
-		}
+			if err := d.put(withCheck("web", 1, "c"))(); err == nil {
+				t.Fatal("the registration made fewer fsyncs than expected")
+			}
+			d.restartAfterCrash(files)
+			defer d.Stop()
+
+			d.beforeSync(nil)
+			d.must(d.put(withCheck("web", 1, "c"))())
+			d.wantConsistent()
+			if n := d.fsyncsInTurn(d.put(withCheck("web", 1, "c"))); n != 0 {
+				t.Errorf("an unchanged registration still waits for %d fsyncs", n)
+			}
+		})
 	}
 }
 
@@ -162,9 +151,33 @@ func TestRemovedFileIsWrittenAgain(t *testing.T) {
 	})
 }
 
+// Nothing has synced the files of a data directory that was just copied or restored from a backup.
+func TestInheritedFilesAreWrittenAgain(t *testing.T) {
+	onDisk(t, func(t *testing.T, d *diskFixture) {
+		d.register(withCheck("web", 1, "c"))
+		d.restartAfterCrash(nil)
+		defer d.Stop()
+		if n := d.fsyncsInTurn(d.put(withCheck("web", 1, "c"))); n != 3 {
+			t.Errorf("waited for %d fsyncs, want 3", n)
+		}
+	})
+}
+
+// A cleaner of temporary files removes those that have not been written for a long time.
+func TestRepeatedRegistrationRenewsOldFiles(t *testing.T) {
+	onDisk(t, func(t *testing.T, d *diskFixture) {
+		d.register(withChecks("web", 1, 0))
+		for i, want := range []int{0, 2, 0} {
+			time.Sleep(40 * time.Minute)
+			if n := d.fsyncsInTurn(d.put(withChecks("web", 1, 0))); n != want {
+				t.Errorf("repetition %d waited for %d fsyncs, want %d", i, n, want)
+			}
+		}
+	})
+}
+
 func TestHungDiskBlocksLimitedThreads(t *testing.T) {
 	onDisk(t, func(t *testing.T, d *diskFixture) {
-		d.register(withChecks("first", 1, 0))
 		hung, release := d.hang()
 		begin(d.put(withChecks("large", 1, 50)))
 		if len(hung) != 1+maxBorrowedSlots {

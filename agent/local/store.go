@@ -35,7 +35,7 @@ type store struct {
 	dirSyncs [checkKind + 1]coalesce.Group[struct{}] // by kind
 	together func([]func() error) error              // see changeLocks.together
 
-	inheritedSynced atomic.Bool // see syncInherited
+	committed sync.Map // the time.Time at which commit last wrote each existing file, by key
 
 	recreating sync.Mutex  // serializes recreateDirs
 	newDirs    atomic.Bool // recreateDirs has created a directory whose name may not be durable yet
