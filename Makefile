@@ -124,6 +124,8 @@ race-cluster: build
 SIMULATE_TIME ?= 5m
 simulate: ## run the simulation with new seeds, or with SEED=N
 	$(GO_TEST) -v -count=1 -timeout 0 -run NewSeeds ./internal/test/integration/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0) -from $(or $(FIRST_SEED),0) $(if $(ALL_FEATURES),-all-features)
+stress: ## repeat the tests RUN=REGEXP of PKG=./PATH for SECONDS, and count the failures; RACE=1 adds the race detector
+	GO='$(GO)' RACE='$(RACE)' .ci/stress '$(PKG)' '$(value RUN)' $(or $(SECONDS),60)
 fuzz: ## run each fuzz test for ten seconds
 	.ci/fuzz 10s
 check: ## run gofmt, vet and the linters
