@@ -1,3 +1,3 @@
 // Package latency measures requests to a cluster with slow disks and a slow network. Run it on Linux with
-// `make bench SUITE=latency`; docs/internals/benchmarks.md describes the method.
+// `make bench SUITE=latency`; internal/test/bench/README.md describes the method.
 package latency
