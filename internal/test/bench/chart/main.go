@@ -13,7 +13,7 @@ import (
 )
 
 // The products in the order of the tables' columns.
-var products = []struct{ name, color string }{{"Lictor 0.8.0", "#0b6bcb"}, {"Consul 1.16.4", "#8a8f98"}}
+var products = []struct{ name, color string }{{"Lictor 0.10.0", "#0b6bcb"}, {"Consul 1.16.4", "#8a8f98"}}
 
 const labelWidth, barWidth, barHeight = 330, 360, 14
 
@@ -22,7 +22,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	besideConsul, _, _ := strings.Cut(string(page), "\n## While nothing changes\n")
+	besideConsul, _, _ := strings.Cut(string(page), "\n## With slow disks\n")
 	var body strings.Builder
 	for i, p := range products {
 		fmt.Fprintf(&body, `<rect x="%d" y="12" width="12" height="12" fill="%s"/><text x="%d" y="23">%s</text>`+"\n", labelWidth+i*120, p.color, labelWidth+i*120+17, p.name)
