@@ -28,7 +28,10 @@ func (k *clusterCheck) checkGatewayFederation() {
 		report("This server would not federate through mesh gateways, and could not reach the other datacenters.",
 			"Set connect.enable_mesh_gateway_wan_federation, and correct the cause of any warning about that key. "+gatewayFederationGuide)
 	default:
-		if err := checkGatewayCertificate(c); err != nil {
+		if text, err := os.ReadFile(c.TLS.InternalRPC.CertFile); err != nil { // it may be on another host
+			k.warn(fmt.Sprintf("The server's certificate for federation through mesh gateways was not checked: %v.", err),
+				"Run the check on that server, as a user who can read the file.")
+		} else if err := checkGatewayCertificate(c, text); err != nil {
 			report(fmt.Sprintf("The server's certificate does not work through mesh gateways: %v.", err),
 				"Issue one with \"lictor tls cert create -server -node NAME\". "+gatewayFederationGuide)
 		}
@@ -36,11 +39,7 @@ func (k *clusterCheck) checkGatewayFederation() {
 }
 
 // checkGatewayCertificate requires the node's own server name too, which only Consul datacenters verify.
-func checkGatewayCertificate(c *config.Config) error {
-	text, err := os.ReadFile(c.TLS.InternalRPC.CertFile)
-	if err != nil {
-		return err
-	}
+func checkGatewayCertificate(c *config.Config, text []byte) error {
 	chain, err := tlsconfig.Parse(text)
 	if err != nil {
 		return err

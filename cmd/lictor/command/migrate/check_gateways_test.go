@@ -64,6 +64,22 @@ func TestCheckOfGatewayFederation(t *testing.T) {
 	}
 }
 
+// The configuration may be that of another host, or the user may lack access to its files.
+func TestUnreadableGatewayCertificateIsNoBlocker(t *testing.T) {
+	dir := t.TempDir()
+	file, absent := filepath.Join(dir, "server.hcl"), filepath.Join(dir, "absent.pem")
+	const settings = `data_dir = "data" bind_addr = "127.0.0.1" server = true connect { enabled = true enable_mesh_gateway_wan_federation = true }
+		tls { defaults { ca_file = %[1]q cert_file = %[1]q key_file = %[1]q } }`
+	if err := os.WriteFile(file, fmt.Appendf(nil, settings, absent), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	k := clusterCheck{checkReport: &checkReport{}, federated: true}
+	k.config = k.checkConfig([]string{file})
+	if k.checkGatewayFederation(); len(k.Blockers) > 0 || !strings.Contains(fmt.Sprint(k.Warnings), "was not checked: open "+absent) {
+		t.Errorf("got the blockers %v and the warnings %v", k.Blockers, k.Warnings)
+	}
+}
+
 func TestVerifyComparesFederationStatesOnlyWithTheFeature(t *testing.T) {
 	saved := tableRow{"federation-states", &federationstate.State{Datacenter: "dc2", UpdatedAt: time.Unix(1e9, 0), ModifyIndex: 50}}
 	feature := tableRow{"server-features", &raftstore.RequireFeature{Name: federationstate.Feature}}
