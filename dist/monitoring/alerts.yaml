@@ -8,14 +8,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Prometheus cannot scrape {{ $labels.instance }}"
-          description: Check the agent and the scrape token.
+          description: >-
+            Check the agent and the scrape token.
+            A server that restarted without a quorum refuses that token until there is a leader.
       # An upgrade and its rollback restart an agent twice, and turning on TLS or gossip encryption in stages does so three times.
       - alert: LictorAgentRestarting
         expr: changes(consul_agent_start_time{job="lictor"}[30m]) > 3
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} restarted more than 3 times in 30 minutes"
-          description: Read the agent's log before each start, and check whether it ran out of memory.
+          description: >-
+            Read the agent's log before each start, and check whether it ran out of memory.
+            This alert also fires if you restart one agent four times in 30 minutes.
       - alert: LictorAgentProblem
         expr: consul_agent_problems{job="lictor", needs_action="true"} > 0
         for: 5m
@@ -57,7 +61,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "One more server failure loses the quorum in {{ $labels.dc }}"
-          description: Repair or add a server.
+          description: >-
+            Repair or add a server.
+            This alert always fires with fewer than three voters.
       - alert: LictorLeaderFlapping
         expr: sum by (dc) (resets(consul_server_isLeader{job="lictor"}[15m])) > 3
         labels: {severity: warning}
@@ -120,7 +126,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "DNS on {{ $labels.instance }} has no valid ACL token"
-          description: Services are NXDOMAIN. Run lictor check-security against that agent.
+          description: >-
+            Services are NXDOMAIN. Run lictor check-security against that agent.
+            This alert also fires if DNS is queried without a token, and the anonymous token cannot read the consul service and the agent's node.
       - alert: LictorExternalChecksUnassigned
         expr: max by (dc) (consul_external_checks_unassigned{job="lictor"}) > 0
         for: 2m
@@ -155,7 +163,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} fails to renew its certificate"
-          description: Read the agent's log, and run lictor cluster status.
+          description: >-
+            Read the agent's log, and run lictor cluster status.
+            This alert also fires for an agent that cannot save its credentials. It does not fire for a removed agent that still runs, because
+            Prometheus no longer scrapes that agent.
       - alert: LictorPrimaryNotFollowed
         expr: consul_agent_enrollment_primary_overdue{job="lictor"} > 600
         labels: {severity: warning}
@@ -172,7 +183,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The TLS certificate of {{ $labels.instance }} expires within 6 hours"
-          description: Renew the certificate and reload the agent. An enrolled agent renews its own, and logs why that fails.
+          description: >-
+            Renew the certificate and reload the agent. An enrolled agent renews its own, and logs why that fails.
+            The notice is short because automatic client certificates are short-lived. Raise the threshold if you renew certificates by hand.
       - alert: LictorServerCertificateExpiring
         expr: >-
           consul_agent_tls_cert_expiry{job="lictor"} < 14 * 86400 and on (dc, instance) consul_server_isLeader{job="lictor"}
@@ -189,7 +202,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A TLS CA of the agents in {{ $labels.dc }} expires within 30 days"
-          description: Find the agents with consul_agent_tls_ca_expiry. Their logs name the root or intermediate certificate to replace.
+          description: >-
+            Find the agents with consul_agent_tls_ca_expiry. Their logs name the root or intermediate certificate to replace.
+            Lower the threshold if your PKI renews short-lived intermediates. See docs/operations/runbook.md#the-agents-ca-expires
       - alert: LictorRootCAExpiring
         expr: min by (dc) (consul_mesh_active_root_ca_expiry{job="lictor"}) < 30 * 86400
         for: 5m
@@ -254,7 +269,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The newest snapshot of {{ $labels.dc }} is over 26 hours old"
-          description: Read the check output of the consul-snapshot service.
+          description: >-
+            Read the check output of the consul-snapshot service.
+            The threshold allows for daily backups, so lower it if yours are hourly.
       - alert: LictorReplicationFailing
         expr: >-
           consul_leader_replication_acl_policies_status{job="lictor"} == 0
@@ -364,7 +381,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ or $labels.proxy \"An Envoy\" }} is disconnected from {{ $labels.instance }} and gets no new intentions or instances"
-          description: Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.
+          description: >-
+            Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.
+            This alert fires for a registered proxy whose Envoy has been gone for 5 minutes, and while any gRPC client keeps rejecting the agent's
+            certificate. Deregister a proxy that you stop for good. After a switch to the built-in proxy, stop Envoy, deregister the proxy and
+            register it again.
       # The agent resends a rejected update at least once a minute, so the counter rises while the fault lasts.
       - alert: LictorEnvoyRejectingUpdates
         expr: increase(consul_xds_server_nacks{job="lictor"}[3m]) > 0
@@ -381,7 +402,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} left out a part of an Envoy's configuration in the last hour"
-          description: Search the agent's log for "failed to generate", which gives the proxy and the cause.
+          description: >-
+            Search the agent's log for "failed to generate", which gives the proxy and the cause.
+            This alert ends an hour after the last new error, even if the cause remains. Envoy lacks that part of its configuration until you fix
+            it.
       - alert: LictorEnvoyWaitingForConfig
         expr: consul_xds_server_streamsWaiting{job="lictor"} > 0
         for: 5m
@@ -396,4 +420,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The peering of {{ $labels.dc }} with {{ $labels.peer_name }} is failing, so the health of imported services may be stale"
-          description: Run lictor peering read -name {{ $labels.peer_name }}, and read the leader's log.
+          description: >-
+            Run lictor peering read -name {{ $labels.peer_name }}, and read the leader's log.
+            This alert does not fire for a peering that is still pending, or that the peer has deleted.

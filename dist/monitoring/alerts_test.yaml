@@ -15,7 +15,9 @@ tests:
           - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
             exp_annotations:
               summary: Prometheus cannot scrape a
-              description: Check the agent and the scrape token.
+              description: >-
+                Check the agent and the scrape token.
+                A server that restarted without a quorum refuses that token until there is a leader.
   - name: AgentRestarting
     interval: 1m
     input_series:
@@ -32,11 +34,15 @@ tests:
           - exp_labels: {severity: warning, dc: bad, job: lictor, instance: fast}
             exp_annotations:
               summary: fast restarted more than 3 times in 30 minutes
-              description: Read the agent's log before each start, and check whether it ran out of memory.
+              description: >-
+                Read the agent's log before each start, and check whether it ran out of memory.
+                This alert also fires if you restart one agent four times in 30 minutes.
           - exp_labels: {severity: warning, dc: bad, job: lictor, instance: missed-scrapes}
             exp_annotations:
               summary: missed-scrapes restarted more than 3 times in 30 minutes
-              description: Read the agent's log before each start, and check whether it ran out of memory.
+              description: >-
+                Read the agent's log before each start, and check whether it ran out of memory.
+                This alert also fires if you restart one agent four times in 30 minutes.
       - {alertname: LictorAgentRestarting, eval_time: 40m}
   - name: AgentProblem
     interval: 1m
@@ -125,7 +131,9 @@ tests:
           - exp_labels: {severity: warning, dc: bad}
             exp_annotations:
               summary: One more server failure loses the quorum in bad
-              description: Repair or add a server.
+              description: >-
+                Repair or add a server.
+                This alert always fires with fewer than three voters.
   - name: LeaderFlapping
     interval: 1m
     input_series:
@@ -249,7 +257,9 @@ tests:
           - exp_labels: {severity: critical, dc: bad, job: lictor, instance: a}
             exp_annotations:
               summary: DNS on a has no valid ACL token
-              description: Services are NXDOMAIN. Run lictor check-security against that agent.
+              description: >-
+                Services are NXDOMAIN. Run lictor check-security against that agent.
+                This alert also fires if DNS is queried without a token, and the anonymous token cannot read the consul service and the agent's node.
   - name: SyncFailing
     interval: 1m
     input_series:
@@ -354,7 +364,10 @@ tests:
           - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
             exp_annotations:
               summary: a fails to renew its certificate
-              description: Read the agent's log, and run lictor cluster status.
+              description: >-
+                Read the agent's log, and run lictor cluster status.
+                This alert also fires for an agent that cannot save its credentials. It does not fire for a removed agent that still runs, because
+                Prometheus no longer scrapes that agent.
   - name: PrimaryNotFollowed
     interval: 1m
     input_series:
@@ -382,7 +395,9 @@ tests:
           - exp_labels: {severity: critical, dc: bad, job: lictor, instance: a}
             exp_annotations:
               summary: The TLS certificate of a expires within 6 hours
-              description: Renew the certificate and reload the agent. An enrolled agent renews its own, and logs why that fails.
+              description: >-
+                Renew the certificate and reload the agent. An enrolled agent renews its own, and logs why that fails.
+                The notice is short because automatic client certificates are short-lived. Raise the threshold if you renew certificates by hand.
   - name: ServerCertificateExpiring
     interval: 1m
     input_series:
@@ -412,7 +427,9 @@ tests:
           - exp_labels: {severity: warning, dc: bad}
             exp_annotations:
               summary: A TLS CA of the agents in bad expires within 30 days
-              description: Find the agents with consul_agent_tls_ca_expiry. Their logs name the root or intermediate certificate to replace.
+              description: >-
+                Find the agents with consul_agent_tls_ca_expiry. Their logs name the root or intermediate certificate to replace.
+                Lower the threshold if your PKI renews short-lived intermediates. See docs/operations/runbook.md#the-agents-ca-expires
   - name: RootCAExpiring
     interval: 1m
     input_series:
@@ -540,7 +557,9 @@ tests:
           - exp_labels: {severity: critical, dc: bad}
             exp_annotations:
               summary: The newest snapshot of bad is over 26 hours old
-              description: Read the check output of the consul-snapshot service.
+              description: >-
+                Read the check output of the consul-snapshot service.
+                The threshold allows for daily backups, so lower it if yours are hourly.
   - name: ReplicationFailing
     interval: 1m
     input_series:
@@ -747,11 +766,19 @@ tests:
           - exp_labels: {severity: critical, job: lictor, instance: a, proxy: gone}
             exp_annotations:
               summary: gone is disconnected from a and gets no new intentions or instances
-              description: Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.
+              description: >-
+                Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.
+                This alert fires for a registered proxy whose Envoy has been gone for 5 minutes, and while any gRPC client keeps rejecting the agent's
+                certificate. Deregister a proxy that you stop for good. After a switch to the built-in proxy, stop Envoy, deregister the proxy and
+                register it again.
           - exp_labels: {severity: critical, job: lictor, instance: rotated}
             exp_annotations:
               summary: An Envoy is disconnected from rotated and gets no new intentions or instances
-              description: Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.
+              description: >-
+                Check that Envoy runs, and read its log and the agent's. After a rotation of the agents' CA, restart it with the current CA.
+                This alert fires for a registered proxy whose Envoy has been gone for 5 minutes, and while any gRPC client keeps rejecting the agent's
+                certificate. Deregister a proxy that you stop for good. After a switch to the built-in proxy, stop Envoy, deregister the proxy and
+                register it again.
   - name: EnvoyRejectingUpdates
     interval: 1m
     input_series:
@@ -785,11 +812,17 @@ tests:
           - exp_labels: {severity: warning, job: lictor, instance: once}
             exp_annotations:
               summary: once left out a part of an Envoy's configuration in the last hour
-              description: Search the agent's log for "failed to generate", which gives the proxy and the cause.
+              description: >-
+                Search the agent's log for "failed to generate", which gives the proxy and the cause.
+                This alert ends an hour after the last new error, even if the cause remains. Envoy lacks that part of its configuration until you fix
+                it.
           - exp_labels: {severity: warning, job: lictor, instance: before-first-scrape}
             exp_annotations:
               summary: before-first-scrape left out a part of an Envoy's configuration in the last hour
-              description: Search the agent's log for "failed to generate", which gives the proxy and the cause.
+              description: >-
+                Search the agent's log for "failed to generate", which gives the proxy and the cause.
+                This alert ends an hour after the last new error, even if the cause remains. Envoy lacks that part of its configuration until you fix
+                it.
       - {alertname: LictorEnvoyConfigInvalid, eval_time: 170m}
   - name: EnvoyWaitingForConfig
     interval: 1m
@@ -824,7 +857,9 @@ tests:
           - exp_labels: {severity: warning, dc: dc1, peer_name: down}
             exp_annotations:
               summary: The peering of dc1 with down is failing, so the health of imported services may be stale
-              description: Run lictor peering read -name down, and read the leader's log.
+              description: >-
+                Run lictor peering read -name down, and read the leader's log.
+                This alert does not fire for a peering that is still pending, or that the peer has deleted.
       - {alertname: LictorPeeringUnhealthy, eval_time: 9m, exp_alerts: *peeringDown}
       - {alertname: LictorPeeringUnhealthy, eval_time: 11m, exp_alerts: *peeringDown}
       - {alertname: LictorPeeringUnhealthy, eval_time: 18m, exp_alerts: *peeringDown}
