@@ -6,6 +6,11 @@ DISCOVER_PLATFORMS ?= $(PLATFORMS)
 VERSION := $(shell sed -n 's/.*lictorVersion = "\(.*\)"/\1/p' cmd/lictor/buildinfo.go)
 COMMIT := $(shell test -e .git && git rev-parse HEAD 2>/dev/null)
 DATE := $(shell test -e .git && git log -1 --no-show-signature --format=%cI 2>/dev/null)
+# If Go cannot download the toolchain in go.mod, it works only outside the module. A version that the user has named stays required.
+ifeq ($(shell $(GO) version >/dev/null 2>&1 || $(GO) -C / env GOTOOLCHAIN 2>/dev/null),auto)
+$(warning cannot download the Go version that go.mod names, so the installed Go is used)
+export GOTOOLCHAIN := local
+endif
 # Aligning functions to 16 bytes instead of 32 saves half a megabyte on amd64.
 GO_LDFLAGS = -s -w -funcalign=16 -X main.lictorVersion=$(VERSION) -X main.buildCommit=$(COMMIT) -X main.buildDate=$(DATE)
 # Leave out the validation code of Envoy's types, which halves their size, and gRPC's request tracing.
@@ -13,7 +18,7 @@ TAGS := disable_pgv,grpcnotrace
 # Every go command gets the same flags, so that each package is compiled once. Without debug information, which the binaries
 # omit anyway, and with less garbage collection, the compiler needs a quarter less CPU.
 BUILD_FLAGS := -tags=$(TAGS) -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=600'
-export GOFLAGS := $(filter-out $(BUILD_FLAGS),$(shell $(GO) env GOFLAGS 2>/dev/null)) $(BUILD_FLAGS)
+export GOFLAGS := $(filter-out $(BUILD_FLAGS),$(shell $(GO) -C / env GOFLAGS 2>/dev/null)) $(BUILD_FLAGS)
 export CGO_ENABLED := 0
 WEB := httpapi/ui/web
 WEB_DEPS := $(WEB)/node_modules/.package-lock.json
