@@ -21,6 +21,7 @@ var releasedLinks = []string{
 	"mesh/dataplane.md#when-pods-change-servers",
 	"mesh/envoy.md#invalid-settings",
 	"mesh/envoy.md#ports",
+	"mesh/envoy.md#transparent-proxy",
 	"mesh/envoy.md#versions",
 	"mesh/extensions.md",
 	"mesh/extensions.md#external-authorization",
