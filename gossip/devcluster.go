@@ -16,9 +16,12 @@ import (
 const notDevRemedy = "a -dev server joins only -dev servers of release 0.11.0 or later: " +
 	"add -server=false to join as a client agent, or replace -dev with -server and -data-dir"
 
-var errDevStarting = errors.New("this -dev server admits client agents once it has a cluster, which takes a few seconds")
+var (
+	errNotDev      = errors.New(notDevRemedy)
+	errDevStarting = errors.New("this -dev server admits client agents once it has a cluster, which takes a few seconds")
+)
 
-// devClusterWait limits how long a join of a client agent waits for this -dev server's cluster.
+// devClusterWait limits how long a refused join waits for this -dev server's cluster.
 const devClusterWait = 10 * time.Second
 
 // An unlistedError means that a join target did not list its members. It matters only if no other target can be joined.
@@ -47,7 +50,7 @@ func (j *joinCheck) checkDev(members []Member) (err error) {
 	for _, m := range members {
 		switch {
 		case m.IsServer() && !m.Meta.Dev:
-			return fmt.Errorf("server %q at %s: %s", m.Name, m.AddrPort(), notDevRemedy)
+			return fmt.Errorf("server %q at %s: %w", m.Name, m.AddrPort(), errNotDev)
 		case isClient(m) && !hasCluster:
 			err = fmt.Errorf("client %q at %s: %w", m.Name, m.AddrPort(), errDevStarting)
 		}

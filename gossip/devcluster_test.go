@@ -88,22 +88,36 @@ func TestDevMarkAddsNoTag(t *testing.T) {
 }
 
 // A failed join would count against retry_max, and a join that reaches any address is not repeated.
-func TestDevServerJoinsClientOnceItHasACluster(t *testing.T) {
-	for name, addresses := range map[string][]string{
-		"only the client":       {simAddr(2).String()},
-		"itself and the client": {simAddr(1).String(), simAddr(2).String()},
+func TestJoinWaitsUntilDevServerHasACluster(t *testing.T) {
+	for name, c := range map[string]struct {
+		key   string
+		other func(*Config)
+		from  int
+		to    []int
+	}{
+		"it joins a client":                   {"", func(*Config) {}, 1, []int{2}},
+		"it joins itself and a client":        {"", func(*Config) {}, 1, []int{1, 2}},
+		"it joins a server without a cluster": {"", storingServer(""), 1, []int{2}},
+		"a client joins it":                   {"", func(*Config) {}, 2, []int{1}},
+		"a client joins it with encryption":   {keyA, func(*Config) {}, 2, []int{1}},
+		"a server without a cluster joins it": {"", storingServer(""), 2, []int{1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(s *sim) {
-				dev, client := s.start(1, devServer("")), s.start(2, nil)
+				dev := s.start(1, func(cfg *Config) { devServer("")(cfg); cfg.Encryption.Key = c.key })
+				other := s.start(2, func(cfg *Config) { c.other(cfg); cfg.Encryption.Key = c.key })
+				var addresses []string
+				for _, i := range c.to {
+					addresses = append(addresses, simAddr(i).String())
+				}
 				done := make(chan error, 1)
 				go func() {
-					_, err := dev.Join(context.Background(), addresses)
+					_, err := s.pools[c.from-1].Join(context.Background(), addresses)
 					done <- err
 				}()
 				time.Sleep(3 * time.Second)
-				if alive(client) != 1 {
-					t.Error("the client lists a -dev server without a cluster")
+				if alive(other) != 1 {
+					t.Error("the other agent lists a -dev server without a cluster")
 				}
 				tags := dev.cfg.Tags
 				tags.ClusterID = "one"
@@ -112,6 +126,10 @@ func TestDevServerJoinsClientOnceItHasACluster(t *testing.T) {
 				}
 				if err := <-done; err != nil {
 					t.Error(err)
+					return
+				}
+				if m, ok := other.Member(dev.cfg.NodeName); c.from == 2 && (!ok || m.Meta.ClusterID != "one") {
+					t.Errorf("the response lacks the -dev server's cluster: %+v", m)
 				}
 				s.until(time.Minute, "both are in one pool", all(s.pools, func(p *Pool) bool { return alive(p) == 2 }))
 			})

@@ -258,11 +258,24 @@ func liveMembers(nodes []*memberlist.Node) []Member {
 
 // heldConn delays the response on an inbound connection until memberlist closes it, which follows the merge. The merge delegate
 // is not told the connection, so a refusal drops every response held at that time; their senders retry.
+//
+// A -dev server without a cluster instead replays the request once it has one, because a failed join would count against the sender's
+// retry_max. The held response lacks the cluster ID, without which another cluster could admit this server.
 type heldConn struct {
-	net.Conn
+	*trackedConn
 	check    *joinCheck
 	response []byte
 	refusals uint64 // when the response was written
+	replays  bool
+	request  []byte // only if replays is set
+}
+
+func (c *heldConn) Read(b []byte) (int, error) {
+	n, err := c.trackedConn.Read(b)
+	if c.replays {
+		c.request = append(c.request, b[:n]...)
+	}
+	return n, err
 }
 
 func (c *heldConn) Write(b []byte) (int, error) {
@@ -272,9 +285,16 @@ func (c *heldConn) Write(b []byte) (int, error) {
 
 func (c *heldConn) Close() error {
 	var err error
-	if len(c.response) > 0 && c.refusals == c.check.refusals.Load() {
-		_, err = c.Conn.Write(c.response)
-	}
+	response := c.response
 	c.response = nil
-	return errors.Join(err, c.Conn.Close())
+	switch {
+	case len(response) == 0:
+	case c.refusals == c.check.refusals.Load():
+		_, err = c.trackedConn.Write(response)
+	case c.replays && c.check.awaitDevCluster(c.owner.ctx):
+		c.head = append(c.request, c.head...)
+		c.owner.deliver(c.trackedConn, false)
+		return nil
+	}
+	return errors.Join(err, c.trackedConn.Close())
 }

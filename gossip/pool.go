@@ -382,7 +382,7 @@ func (p *Pool) join(ctx context.Context, addrs []string, skipEvents bool) (int, 
 	case n = <-joined:
 	default:
 	}
-	if errors.Is(err, errDevStarting) && p.instance.Load().transport.joinCheck.awaitDevCluster(ctx) {
+	if (errors.Is(err, errDevStarting) || errors.Is(err, errNotDev)) && p.instance.Load().transport.joinCheck.awaitDevCluster(ctx) {
 		if again, againErr := p.join(ctx, addrs, skipEvents); again > 0 || n == 0 {
 			return again, againErr
 		}

@@ -380,9 +380,14 @@ func (t *netTransport) serveConn(c *trackedConn) {
 		c.Close()
 		return
 	}
+	t.deliver(c, t.joinCheck != nil && t.joinCheck.seeksDevCluster())
+}
+
+// deliver passes an inbound connection to memberlist. See heldConn for replays.
+func (t *netTransport) deliver(c *trackedConn, replays bool) {
 	var stream net.Conn = c
 	if t.joinCheck != nil {
-		stream = &heldConn{Conn: c, check: t.joinCheck}
+		stream = &heldConn{trackedConn: c, check: t.joinCheck, replays: replays}
 	}
 	select {
 	case t.streams <- stream:
