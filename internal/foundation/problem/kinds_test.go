@@ -1,6 +1,8 @@
 package problem
 
 import (
+	"errors"
+	"log/slog"
 	"regexp"
 	"testing"
 )
@@ -22,5 +24,18 @@ func TestKindsAreConsistent(t *testing.T) {
 			}
 		}
 		earlier[k.Code] = k
+	}
+}
+
+// The invalid certificate may be that of another port, such as HTTPS.
+func TestInvalidCertificateDoesNotHideUnreachableServers(t *testing.T) {
+	tracker := NewTracker(slog.New(slog.DiscardHandler), Kinds())
+	defer tracker.Stop()
+	tracker.Report(CertificateInvalid, "", errors.New("tls.https.cert_file: the certificate expired"))
+	tracker.Report(RPCFailed, "a", errors.New("connection refused"))
+	tracker.Report(RemoteRPCFailed, "b", errors.New("connection refused"))
+	all := tracker.List()
+	if len(all) != 3 || all[1].CausedBy != "" || all[2].CausedBy != "" {
+		t.Errorf("problems: %+v", all)
 	}
 }
