@@ -47,7 +47,7 @@ func TestZombiesDoNotDelayTheEndOfAGroup(t *testing.T) {
 
 // The shell ends at once, while its command ignores SIGTERM and echoes its input.
 func TestOnlyALostLockKillsTheRestOfTheGroup(t *testing.T) {
-	for _, cause := range []string{"lost lock", "stop", "Ctrl-C", "exit"} {
+	for _, cause := range []string{"lost lock", "stop", "Ctrl-C", "exit", "exit after a lost lock"} {
 		t.Run(cause, func(t *testing.T) {
 			t.Parallel()
 			stdin, input, err1 := os.Pipe()
@@ -61,6 +61,9 @@ func TestOnlyALostLockKillsTheRestOfTheGroup(t *testing.T) {
 			if cause != "exit" {
 				script += " wait"
 			}
+			if cause == "exit after a lost lock" {
+				script = "trap 'exit 1' TERM; " + script
+			}
 			lost, stop, signals := make(chan struct{}), make(chan struct{}), make(chan os.Signal, 1)
 			child, err := (&Console{Out: stdout}).Start(ChildCommand{Args: []string{"/bin/sh", "-c", script}, Stdin: stdin, LockLost: lost})
 			if err != nil {
@@ -73,7 +76,7 @@ func TestOnlyALostLockKillsTheRestOfTheGroup(t *testing.T) {
 				t.Fatal(err)
 			}
 			switch cause {
-			case "lost lock":
+			case "lost lock", "exit after a lost lock":
 				close(lost)
 			case "stop":
 				close(stop)
