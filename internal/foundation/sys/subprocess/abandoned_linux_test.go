@@ -124,9 +124,20 @@ func TestKilledCommandWithChild(t *testing.T) {
 
 func TestThrottleStopsAtThreadLimit(t *testing.T) {
 	tier.Slow(t)
-	var throttled, other Throttle
+	var throttled, unread, other Throttle
 	for range maxAbandoned {
 		_ = throttled.Record(&AbandonedError{Running: func(context.Context) bool { return true }})
+	}
+	program := filepath.Join(t.TempDir(), "program")
+	if err := os.WriteFile(program, []byte("#!/bin/sh\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	defer hangOpen(t, program)()
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	_, hung := Run(ctx, Command{Args: []string{program}})
+	for range maxAbandoned {
+		_ = unread.Record(hung)
 	}
 	var pipe [2]int
 	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
@@ -140,6 +151,9 @@ func TestThrottleStopsAtThreadLimit(t *testing.T) {
 	eventually(t, "an urgent run is refused", func() bool { return throttled.Admit(t.Context(), true) != nil })
 	if err := other.Admit(t.Context(), false); err != nil {
 		t.Errorf("a command without abandoned runs: %v", err)
+	}
+	if paused, urgent := unread.Admit(t.Context(), false), unread.Admit(t.Context(), true); paused == nil || urgent != nil {
+		t.Errorf("a program on a hung mount must be paused, but not stopped: got %v and %v", paused, urgent)
 	}
 	unix.Close(pipe[1])
 	readers.Wait()
