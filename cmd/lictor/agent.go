@@ -205,7 +205,7 @@ func restart(c *cli.Console, a *agent.Agent, binary *reexec.Binary) error {
 			return &cli.ExitError{Code: cli.ExitFailure}
 		}
 	}
-	return binary.Exec(handoff)
+	return c.Exec(func() error { return binary.Exec(handoff) })
 }
 
 // gracePeriod is the timeout for a graceful leave.

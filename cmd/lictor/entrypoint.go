@@ -25,34 +25,21 @@ var imageRoot = "/"
 
 // runEntrypoint runs a container's command: a Lictor command, optionally after "consul" or "lictor", or any other program.
 func runEntrypoint(ctx context.Context, c *cli.Console, args []string) int {
-	c.Name = "lictor"
-	program, args := resolveEntrypoint(args)
-	if program != "" {
-		c.Warnf("Failed to run %s: %v\n", program, syscall.Exec(program, args, os.Environ()))
-		return cli.ExitFailure
-	}
 	table := commands()
-	table[commandIndex(table, "agent")].New = newContainerAgentCommand
+	index := func(name string) int {
+		return slices.IndexFunc(table, func(cmd cli.Command) bool { return cmd.Name == name })
+	}
+	c.Name = "lictor"
+	if len(args) > 0 && index(args[0]) < 0 {
+		if path, err := exec.LookPath(args[0]); args[0] == "consul" || args[0] == "lictor" || isThisBinary(path) {
+			args = args[1:]
+		} else if err == nil {
+			c.Warnf("Failed to run %s: %v\n", path, c.Exec(func() error { return syscall.Exec(path, args, os.Environ()) }))
+			return cli.ExitFailure
+		}
+	}
+	table[index("agent")].New = newContainerAgentCommand
 	return cli.Run(ctx, c, table, func() error { return writeVersion(c, "pretty") }, args)
-}
-
-// resolveEntrypoint returns the path of the program that a container's command names, or "" for a Lictor command, and the arguments.
-func resolveEntrypoint(args []string) (program string, rest []string) {
-	if len(args) == 0 || commandIndex(commands(), args[0]) >= 0 {
-		return "", args
-	}
-	path, err := exec.LookPath(args[0])
-	switch {
-	case args[0] == "consul" || args[0] == "lictor" || isThisBinary(path):
-		return "", args[1:]
-	case err != nil:
-		return "", args
-	}
-	return path, args
-}
-
-func commandIndex(table []cli.Command, name string) int {
-	return slices.IndexFunc(table, func(cmd cli.Command) bool { return cmd.Name == name })
 }
 
 // isThisBinary recognizes paths such as /bin/consul, which must not bypass CONSUL_LOCAL_CONFIG.

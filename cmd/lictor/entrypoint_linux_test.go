@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -213,25 +214,57 @@ func TestEntrypointRunsCommands(t *testing.T) {
 	im.expect(127, `Did you mean "agent"`, entrypointName, "agnet")
 }
 
-// A supervisor can ask the kernel to signal its child when it dies. That must reach a program that the entry point runs.
-func TestEntrypointKeepsParentDeathSignal(t *testing.T) {
-	t.Parallel()
-	im := newTestImage(t)
-	cmd := im.command(entrypointName, "sh", "-c", "echo; exec sleep 60")
+// A supervisor can ask the kernel to signal its child when it dies. That must reach a program that replaces the process.
+func TestExecKeepsParentDeathSignal(t *testing.T) {
+	const script = "echo replaced; exec sleep 60"
+	t.Run("entry point", func(t *testing.T) {
+		t.Parallel()
+		im := newTestImage(t)
+		im.expectParentDeathSignal(im.command(entrypointName, "sh", "-c", script), func() {})
+	})
+	t.Run("connect envoy", func(t *testing.T) {
+		t.Parallel()
+		addr, cl := startAgent(t)
+		im := newTestImage(t)
+		_, err := cl.Raw().Write("/v1/agent/service/register",
+			map[string]any{"Name": "p", "Kind": "connect-proxy", "Port": 1, "Proxy": map[string]string{"DestinationServiceName": "web"}}, nil, nil)
+		im.must(err)
+		im.install(script)
+		im.expectParentDeathSignal(im.command("consul", "connect", "envoy", "-http-addr="+addr, "-grpc-addr=127.0.0.1:1", "-proxy-id=p",
+			"-envoy-binary=bin/next", "-ignore-envoy-compatibility"), func() {})
+	})
+	t.Run("restart", func(t *testing.T) {
+		tier.Slow(t)
+		im := newTestImage(t)
+		im.expectParentDeathSignal(im.command("lictor", "agent", im.portsFlag(), "-data-dir=data", "-node=c", "-bind=127.0.0.1"), func() {
+			im.await("GET", "/v1/agent/self", "", "200 ")
+			im.install(`case "$*" in "agent "*-node=c*) ` + script + `; esac; exec bin/consul "$@"`)
+			im.request("PUT", "/v1/agent/restart", "")
+		})
+	})
+}
+
+// expectParentDeathSignal starts cmd and calls replace. Once cmd has printed "replaced", its parent dies.
+func (im *testImage) expectParentDeathSignal(cmd *exec.Cmd, replace func()) {
+	im.Helper()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	out, err := cmd.StdoutPipe()
 	im.must(err)
-	started := make(chan error)
+	started, replaced := make(chan error), make(chan struct{})
 	go func() {
 		runtime.LockOSThread() // the thread is the parent, and ends with this goroutine
-		err := cmd.Start()
-		if err == nil {
-			_, err = out.Read(make([]byte, 1))
+		started <- cmd.Start()
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			if lines.Text() == "replaced" {
+				break
+			}
 		}
-		started <- err
+		close(replaced)
 	}()
 	im.must(<-started)
+	replace()
+	<-replaced
 	if err := cmd.Wait(); cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGTERM {
-		t.Errorf("the program ended with %v, want SIGTERM", err)
+		im.Errorf("the program ended with %v, want SIGTERM", err)
 	}
 }

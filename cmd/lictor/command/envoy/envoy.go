@@ -77,7 +77,7 @@ func (cmd *command) run(ctx context.Context, args []string) error {
 	if !slices.ContainsFunc(args, isHotRestartFlag) {
 		args = append([]string{"--disable-hot-restart"}, args...)
 	}
-	return cli.Failf("Error running Envoy: %w", execEnvoy(binary, config, args))
+	return cli.Failf("Error running Envoy: %w", cmd.console.Exec(func() error { return execEnvoy(binary, config, args) }))
 }
 
 func isHotRestartFlag(arg string) bool {
