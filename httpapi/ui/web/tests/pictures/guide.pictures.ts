@@ -3,16 +3,17 @@ import { join } from 'node:path';
 import type { Page } from '@playwright/test';
 import { expect, test } from '../support/fixtures';
 import { link } from '../support/kv';
+import { startMesh } from './mesh';
 import { playIncidents, registerServices, sendTraffic, writeConfig } from './shop';
 
 const directory = join(import.meta.dirname, '../../../../../docs/guides/ui');
-const maxBytes = 130_000;
+const maxBytesPerRow = 170;
 
 async function takePicture(page: Page, name: string) {
   await expect(page.locator('[aria-busy=true]')).toHaveCount(0);
   await page.mouse.move(0, 0);
   const png = await page.screenshot({ caret: 'initial' });
-  expect.soft(png.length, `size of ${name}.png`).toBeLessThan(maxBytes);
+  expect.soft(png.length, `size of ${name}.png`).toBeLessThan(maxBytesPerRow * page.viewportSize()!.height);
   await writeFile(join(directory, `${name}.png`), png);
 }
 
@@ -38,10 +39,6 @@ test('take the pictures of the UI guide', async ({ page, open, agent }) => {
   await expect(page.getByText('Critical for 42 min')).toBeVisible();
   await takePicture(page, 'service');
 
-  await open('/ui/dc1/services/checkout/topology');
-  await expect(page.getByRole('list', { name: 'Upstreams' })).toContainText('Denied');
-  await takePicture(page, 'topology');
-
   await open('/ui/dc1/kv/config/checkout/app.yaml/edit');
   await link(page, 'History').click();
   await expect(page.getByRole('insertion')).toContainText('500ms');
@@ -59,4 +56,19 @@ test('take the pictures of the UI guide', async ({ page, open, agent }) => {
   stopTraffic.abort();
   await traffic;
   await page.unrouteAll({ behavior: 'ignoreErrors' });
+});
+
+test('take the picture of the topology', async ({ page, open }) => {
+  test.setTimeout(420_000);
+  const mesh = await startMesh();
+  try {
+    await page.waitForTimeout(240_000); // Rates are averages over two minutes, and the sparklines need some history.
+    await open(`${mesh.url}/ui/dc1/services/checkout/topology`);
+    await expect(page.getByRole('list', { name: 'Upstreams' })).toContainText('Denied');
+    await expect(page.getByRole('listitem').filter({ hasText: 'requests/s' })).toHaveCount(5);
+    await page.setViewportSize({ width: 1280, height: await page.evaluate(() => document.documentElement.scrollHeight) });
+    await takePicture(page, 'topology');
+  } finally {
+    await mesh.stop();
+  }
 });

@@ -1,7 +1,7 @@
 // Example data for the pictures: a web shop on six nodes.
 import type { Agent } from '../support/agent';
 
-const services = [
+export const services = [
   { name: 'storefront', port: 8080, nodes: [1, 2, 3], upstreams: ['checkout', 'search'] },
   { name: 'mobile-api', port: 8081, nodes: [1, 2], upstreams: ['checkout', 'search'] },
   { name: 'checkout', port: 8082, nodes: [3, 4, 5], upstreams: ['payments', 'inventory', 'mailer'] },
@@ -31,7 +31,7 @@ const check = (ServiceID: string, Status: string, Output: string) => ({
   Output,
 });
 
-/** Registers the services with their sidecars, and allows every upstream but the mailer. */
+/** Registers the services with their sidecars and intentions. */
 export async function registerServices(agent: Agent) {
   for (const { name, port, nodes, upstreams } of services) {
     const Upstreams = upstreams.map((DestinationName, i) => ({ DestinationName, LocalBindPort: 9000 + i }));
@@ -47,6 +47,13 @@ export async function registerServices(agent: Agent) {
         Service: { Service: `${name}-sidecar-proxy`, Kind: 'connect-proxy', Port: port + 13_000, Proxy },
       });
     }
+  }
+  await writeIntentions(agent);
+}
+
+/** Allows every upstream but the mailer. */
+export async function writeIntentions(agent: Agent) {
+  for (const { name } of services) {
     const Sources = services.filter((s) => s.upstreams.includes(name)).map((s) => ({ Name: s.name, Action: 'allow' }));
     if (Sources.length > 0 && name !== 'mailer') {
       await agent.api('PUT', '/v1/config', { Kind: 'service-intentions', Name: name, Sources });

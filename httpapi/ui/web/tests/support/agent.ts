@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from '@playwright/test';
 
-const binary = process.env.LICTOR ?? join(import.meta.dirname, '../../../../../bin/lictor');
+/** The path of the lictor binary. */
+export const binary = process.env.LICTOR ?? join(import.meta.dirname, '../../../../../bin/lictor');
 
 export const rootToken = '6d1f0c52-7a44-4b0e-9c1d-2f6b8e3a5c70';
 
@@ -15,7 +16,8 @@ export const rootToken = '6d1f0c52-7a44-4b0e-9c1d-2f6b8e3a5c70';
 // Start above 10080, to which fetch and browsers refuse to connect.
 let nextPort = 10_100 + (process.pid % 15) * 100;
 
-async function freePort(): Promise<number> {
+/** Returns a loopback port on which nothing listens. */
+export async function freePort(): Promise<number> {
   const port = nextPort++;
   const server = createServer().listen(port, '127.0.0.1');
   try {
@@ -29,6 +31,14 @@ async function freePort(): Promise<number> {
 
 const running = new Set<ChildProcess>();
 process.once('exit', () => running.forEach((child) => child.kill('SIGKILL')));
+
+/** Starts a process that ends with the tests at the latest. */
+export function startProcess(program: string, args: string[]) {
+  const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'inherit'] });
+  running.add(child);
+  child.once('exit', () => running.delete(child));
+  return child;
+}
 
 /** An agent process on loopback, with ACLs that deny by default. */
 export class Agent {
@@ -70,9 +80,7 @@ export class Agent {
         ...config,
       }),
     );
-    const child = spawn(binary, ['agent', '-config-file', file], { stdio: ['ignore', 'ignore', 'inherit'] });
-    running.add(child);
-    child.once('exit', () => running.delete(child));
+    const child = startProcess(binary, ['agent', '-config-file', file]);
     const agent = new Agent(
       `http://127.0.0.1:${ports.http}`,
       `127.0.0.1:${ports.serf_lan}`,
