@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -85,7 +86,7 @@ func TestOnlyALostLockKillsTheRestOfTheGroup(t *testing.T) {
 			}
 			start := time.Now()
 			_ = child.Wait(stop, signals)
-			if cause != "lost lock" {
+			if !strings.HasSuffix(cause, "lost lock") {
 				_, _ = input.WriteString("alive\n")
 				if line, err := lines.ReadString('\n'); line != "alive\n" {
 					t.Errorf("the command did not survive: %v", err)

@@ -60,7 +60,7 @@ func (ch *Child) waitOnTerminal(c *Console) error {
 	case err != nil:
 		return fmt.Errorf("wait: %w", err)
 	case status.Signaled():
-		return fmt.Errorf("%w: %s", errSignal, status.Signal())
+		return fmt.Errorf("signal: %s", status.Signal())
 	case status.ExitStatus() != 0:
 		return fmt.Errorf("exit status %d", status.ExitStatus())
 	}
