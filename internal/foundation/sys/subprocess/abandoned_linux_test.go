@@ -152,8 +152,8 @@ func TestThrottleStopsAtThreadLimit(t *testing.T) {
 	if err := other.Admit(t.Context(), false); err != nil {
 		t.Errorf("a command without abandoned runs: %v", err)
 	}
-	if paused, urgent := unread.Admit(t.Context(), false), unread.Admit(t.Context(), true); paused == nil || urgent != nil {
-		t.Errorf("a program on a hung mount must be paused, but not stopped: got %v and %v", paused, urgent)
+	if unread.Admit(t.Context(), true) == nil {
+		t.Error("a program on a hung mount may block a further thread")
 	}
 	unix.Close(pipe[1])
 	readers.Wait()
