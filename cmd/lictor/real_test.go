@@ -57,12 +57,12 @@ func (a *realAgent) lictor(args ...string) (code int, out, errOut string) {
 	return code, stdout.String(), stderr.String()
 }
 
-// waitForLeader waits until a leader has registered the agent's node in the catalog.
+// waitForLeader waits until a leader has registered the agent's serfHealth check. Anti-entropy can register the node earlier.
 func (a *realAgent) waitForLeader() *realAgent {
 	a.t.Helper()
 	eventually(a.t, "the agent leads", func() bool {
-		_, out, _ := a.lictor("catalog", "nodes")
-		return strings.Contains(out, "127.0.0.1")
+		_, out, _ := a.lictor("watch", "-type=checks")
+		return strings.Contains(out, "serfHealth")
 	})
 	return a
 }
