@@ -28,6 +28,8 @@ const (
 	pause        = time.Second // between repeated requests
 	// failingReloadLimit is for a reload that waits 20 s for a hung file, after one of the row's own reloads has done so.
 	failingReloadLimit = time.Minute
+	// baselineLimit outlasts an idle RPC connection. A new server may open one to itself after the baseline, to probe for a leader.
+	baselineLimit = 150 * time.Second
 	// maxProcesses is how many processes one broken instance of a party may add.
 	maxProcesses = 6
 )
@@ -84,7 +86,8 @@ func (s *scenario) run() {
 	s.repairParties()
 	s.await("the last attempt returns", attempts.stop)
 	s.awaitWorking("after the repair")
-	s.await("the agent is back at its baseline", func() error { return s.backAt(baseline) })
+	s.require("waiting until the agent is back at its baseline",
+		proccluster.Poll(max(s.limit, baselineLimit), proccluster.Every(pause/2, func() error { return s.backAt(baseline) })))
 	if s.restartRefusal != "" {
 		_, err := s.agent.CLI("restart").Run()
 		s.require("restart after the repair", err)
