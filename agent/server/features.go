@@ -81,6 +81,7 @@ func releases() raftstore.Releases {
 		{Version: "0.9.0", Explicit: []raftstore.Feature{{Name: peering.MeshFeature, Title: "mesh traffic between peers"}}},
 		{Version: "0.10.0", Explicit: []raftstore.Feature{{Name: federationstate.Feature, Title: "WAN federation through mesh gateways"}}},
 		{Version: "0.11.0"},
+		{Version: "0.12.0"},
 	}
 }
 

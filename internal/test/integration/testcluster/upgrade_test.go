@@ -84,7 +84,7 @@ func TestNewClusterStartsFinalized(t *testing.T) {
 			n.expectUpgradeStatus(finalizedUpgrade)
 		}
 		servers := decodeJSON[raftstore.UpgradeStatus](c, c.Follower().Get("/v1/operator/upgrade")).Servers
-		if len(servers) != 3 || slices.ContainsFunc(servers, func(s raftstore.ServerRelease) bool { return s.Release != "0.11.0" }) {
+		if len(servers) != 3 || slices.ContainsFunc(servers, func(s raftstore.ServerRelease) bool { return s.Release != "0.12.0" }) {
 			c.Errorf("servers: %v", servers)
 		}
 		c.Node("c1").finalizeUpgrade()
