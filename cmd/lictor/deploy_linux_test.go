@@ -69,8 +69,8 @@ func monitoredMetrics(t *testing.T) map[string]bool {
 	for _, p := range files.Panels {
 		queries = append(queries, p.Targets...)
 	}
-	// Every word that is not a label, range, function or operator is a metric.
-	syntax := regexp.MustCompile(`\{.*?\}|\[.*?\]|\b(\w+ by|\w+ without|on) \(.*?\)|\w+\(|\b(and|or|unless|offset \w+)\b`)
+	// Every word that is not a label, string, range, function or operator is a metric.
+	syntax := regexp.MustCompile(`\{.*?\}|".*?"|\[.*?\]|\b(\w+ by|\w+ without|on) \(.*?\)|\w+\(|\b(and|or|unless|offset \w+)\b`)
 	word := regexp.MustCompile(`[a-zA-Z_]\w*`)
 	names := map[string]bool{}
 	for _, q := range queries {
@@ -83,6 +83,7 @@ func monitoredMetrics(t *testing.T) map[string]bool {
 		}
 	}
 	delete(names, "up")                                  // Prometheus generates it.
+	delete(names, "ALERTS")                              // The same.
 	delete(names, "consul_xds_server_proxyDisconnected") // It needs an Envoy that has gone away; the tests of package xds cover it.
 	delete(names, "consul_peering_healthy")              // It needs an established peering.
 	delete(names, "consul_agent_problems")               // It needs a persistent problem; the tests of package agent cover it.

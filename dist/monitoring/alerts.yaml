@@ -20,8 +20,21 @@ groups:
           description: >-
             Read the agent's log before each start, and check whether it ran out of memory.
             This alert also fires if you restart one agent four times in 30 minutes.
+      # A code is left out only while its specific alert is pending or firing, because that alert covers fewer causes.
       - alert: LictorAgentProblem
-        expr: consul_agent_problems{job="lictor", needs_action="true"} > 0
+        expr: >-
+          consul_agent_problems{job="lictor", needs_action="true"} > 0
+          unless on (dc, code) (
+          label_replace(ALERTS{alertname="LictorNoLeader"}, "code", "no_leader", "", "")
+          or label_replace(ALERTS{alertname="LictorPeeringUnhealthy"}, "code", "peering_failed", "", ""))
+          unless on (dc, instance, code) (
+          label_replace(ALERTS{alertname="LictorSyncFailing"}, "code", "sync_failed", "", "")
+          or label_replace(ALERTS{alertname="LictorBackupFailing"}, "code", "backup_failed", "", "")
+          or label_replace(ALERTS{alertname="LictorAuditRecordsLost"}, "code", "audit_failed", "", "")
+          or label_replace(ALERTS{alertname="LictorReplicationFailing"}, "code", "replication_failed", "", "")
+          or label_replace(ALERTS{alertname="LictorKVReplicationFailing"}, "code", "kv_replication_failed", "", "")
+          or label_replace(ALERTS{alertname=~"LictorCAUnhealthy|LictorVaultFailing"}, "code", "ca_failed", "", "")
+          or label_replace(ALERTS{alertname="LictorCertificateExpiring"}, "code", "certificate_invalid", "", ""))
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -60,6 +60,59 @@ tests:
               summary: a in bad has the problem join_failed
               description: Run lictor troubleshoot leader against that agent for the error. See docs/reference/problems.md#join_failed
       - {alertname: LictorAgentProblem, eval_time: 32m}
+  - name: AgentProblemWithSpecificAlert
+    interval: 1m
+    input_series:
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="a", code="no_leader", needs_action="true"}', values: 1x40}
+      - {series: 'consul_server_isLeader{job="lictor", dc="good", instance="a"}', values: 0x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="a", code="peering_failed", needs_action="true"}', values: 1x40}
+      - {series: 'consul_peering_healthy{job="lictor", dc="good", instance="a", peer_name="p"}', values: 0x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="a", code="sync_failed", needs_action="true"}', values: 1x40}
+      - {series: 'consul_agent_sync_failures{job="lictor", dc="good", instance="a"}', values: 1x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="a", code="backup_failed", needs_action="true"}', values: 1x40}
+      - {series: 'consul_snapshot_agent_failures{job="lictor", dc="good", instance="a"}', values: 1+1x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="a", code="audit_failed", needs_action="true"}', values: 1x40}
+      - {series: 'consul_audit_lost{job="lictor", dc="good", instance="a"}', values: 1+1x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="a", code="replication_failed", needs_action="true"}', values: 1x40}
+      - {series: 'consul_leader_replication_acl_tokens_status{job="lictor", dc="good", instance="a"}', values: 0x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="a", code="kv_replication_failed", needs_action="true"}', values: 1x40}
+      - {series: 'consul_kv_replication_failures{job="lictor", dc="good", instance="a"}', values: 1+1x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="a", code="ca_failed", needs_action="true"}', values: 1x40}
+      - {series: 'consul_mesh_ca_healthy{job="lictor", dc="good", instance="a"}', values: 0x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="a", code="certificate_invalid", needs_action="true"}', values: 1x40}
+      - {series: 'consul_agent_tls_cert_expiry{job="lictor", dc="good", instance="a"}', values: 0x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="vault", code="ca_failed", needs_action="true"}', values: 1x40}
+      - {series: 'consul_mesh_vault_failures{job="lictor", dc="good", instance="vault"}', values: 1+1x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="good", instance="client", code="no_leader", needs_action="true"}', values: 1x40}
+    alert_rule_test:
+      - {alertname: LictorAgentProblem, eval_time: 8m} # some are still pending
+      - {alertname: LictorAgentProblem, eval_time: 30m}
+  - name: AgentProblemBeyondSpecificAlert
+    interval: 1m
+    input_series:
+      - {series: 'consul_server_isLeader{job="lictor", dc="other", instance="a"}', values: 0x40}
+      - {series: 'consul_server_isLeader{job="lictor", dc="bad", instance="a"}', values: 1x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="bad", instance="cut-off", code="no_leader", needs_action="true"}', values: 1x40}
+      - {series: 'consul_agent_sync_failures{job="lictor", dc="bad", instance="a"}', values: 1x40}
+      - {series: 'consul_agent_problems{job="lictor", dc="bad", instance="a", code="rpc_failed", needs_action="true"}', values: 1x40}
+      - {series: 'consul_agent_sync_failures{job="lictor", dc="bad", instance="ended"}', values: 1x10 0x30}
+      - {series: 'consul_agent_problems{job="lictor", dc="bad", instance="ended", code="sync_failed", needs_action="true"}', values: 1x40}
+    alert_rule_test:
+      - alertname: LictorAgentProblem
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: cut-off, code: no_leader, needs_action: "true"}
+            exp_annotations:
+              summary: cut-off in bad has the problem no_leader
+              description: Run lictor troubleshoot leader against that agent for the error. See docs/reference/problems.md#no_leader
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a, code: rpc_failed, needs_action: "true"}
+            exp_annotations:
+              summary: a in bad has the problem rpc_failed
+              description: Run lictor troubleshoot leader against that agent for the error. See docs/reference/problems.md#rpc_failed
+          - exp_labels: {severity: warning, dc: bad, job: lictor, instance: ended, code: sync_failed, needs_action: "true"}
+            exp_annotations:
+              summary: ended in bad has the problem sync_failed
+              description: Run lictor troubleshoot leader against that agent for the error. See docs/reference/problems.md#sync_failed
   - name: NoTargets
     interval: 1m
     input_series:
