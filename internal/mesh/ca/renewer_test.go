@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -205,6 +206,35 @@ func TestSecondaryAwaitsPrimary(t *testing.T) {
 			t.Errorf("a secondary with a CA waits: %s", log)
 		}
 		noError(t, verifyLeaf(secondary.leaf(), primary.roots()))
+	})
+}
+
+func TestPrimaryWithoutMeshIsNoProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		primary, secondary := newDatacenter(t, ""), newDatacenter(t, "dc1")
+		primary.ca.Enabled = false
+		b, err := ca.ParseBootstrap(nil)
+		noError(t, err)
+		var log strings.Builder
+		problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() {
+			(&ca.Renewer{CA: secondary.ca, Bootstrap: b, Primary: primary, Supported: secondary.supported, Problems: problems,
+				Logger: slog.New(slog.NewTextHandler(&log, nil))}).Run(ctx)
+		})
+		for _, down := range []bool{false, true, false} {
+			primary.down.Store(down)
+			time.Sleep(2 * time.Minute)
+			if got := problems.LastError(problem.CAFailed); (got != "") != down {
+				t.Errorf("primary is down: %v; the problem is %q", down, got)
+			}
+		}
+		cancel()
+		running.Wait()
+		if !strings.Contains(log.String(), "Connect must be enabled") {
+			t.Errorf("the log lacks the warning: %s", &log)
+		}
 	})
 }
 
