@@ -49,9 +49,13 @@ func (s *store) commit(updates []fileUpdate) (modified bool, err error) {
 			}
 		}
 	}()
+	last := map[key]int{} // a registration may repeat a check ID, and the table keeps its last definition
+	for i, u := range updates {
+		last[u.key] = i
+	}
 	var stages []func() error
 	for i, u := range updates {
-		if u.content != nil {
+		if u.content != nil && last[u.key] == i {
 			stages = append(stages, func() (err error) {
 				staged[i], err = s.stage(s.path(u.kind.dir(), u.id), u.content, !u.resync && s.committedRecently(u.key))
 				return err

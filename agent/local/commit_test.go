@@ -1,6 +1,7 @@
 package local
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -191,5 +192,28 @@ func TestHungDiskBlocksLimitedThreads(t *testing.T) {
 		}
 		release()
 		d.wantConsistent()
+	})
+}
+
+func TestRepeatedRegistrationKeepsTheLastCheckOfAnID(t *testing.T) {
+	onDisk(t, func(t *testing.T, d *diskFixture) {
+		def := withChecks("web", 1, 2)
+		def.Checks[0].ID, def.Checks[0].Notes = "c", "first"
+		def.Checks[1].ID, def.Checks[1].Notes = "c", "last"
+		for i := range 3 {
+			d.register(def)
+			saved, err := os.ReadFile(d.persister.disk.path("checks", "c"))
+			d.must(err)
+			if !bytes.Contains(saved, []byte("last")) {
+				t.Errorf("registration %d saved %s", i+1, saved)
+			}
+			d.wantConsistent()
+		}
+		d.register(def)
+		d.restartAfterCrash(nil)
+		defer d.Stop()
+		if got := d.CheckRow("c").Notes; got != "last" {
+			t.Errorf("after a restart, the agent runs the %s check", got)
+		}
 	})
 }
