@@ -1,10 +1,15 @@
 package local
 
 import (
+	"errors"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"time"
 
+	"lictor/internal/acl"
 	"lictor/internal/quota"
+	"lictor/internal/rpc"
 )
 
 // The servers may deny a write only because its token, or a role or policy of that token, has not replicated to this
@@ -55,6 +60,22 @@ func (t *table) deny(w *write, token string, cause error, now time.Time) (warn b
 		t.denied[k] = d
 	}
 	return warn
+}
+
+// mayLackService reports whether a denied write calls for a full sync: the servers also deny a check whose service was removed from
+// the catalog. Because the token may really lack the permission, it gets no further full sync until that check has been written.
+func (t *table) mayLackService(w *write, token string) bool {
+	if w.register == nil || w.register.Service != nil || len(w.register.Checks) == 0 ||
+		!t.inCatalog(key{serviceKind, w.register.Checks[0].ServiceID}) || slices.Contains(slices.Collect(maps.Values(t.resynced)), token) {
+		return false
+	}
+	t.resynced[w.entries[0].key] = token
+	return true
+}
+
+// isPolicyDenial reports whether a token that exists, or the anonymous token, lacks a permission.
+func isPolicyDenial(err error) bool {
+	return rpc.CodeOf(err) == rpc.PermissionDenied && !errors.Is(err, acl.ErrNotFound)
 }
 
 // nextRetry returns the time of the earliest scheduled retry, or zero if there is none.

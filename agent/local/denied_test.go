@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -120,5 +121,90 @@ func TestRateLimitedWritesAreSyncedAtTheQuotasRate(t *testing.T) {
 		b.wantSyncFailures(19, "MaxWriteRate")
 		time.Sleep(2 * time.Minute)
 		b.wantSyncFailures(0, "")
+	})
+}
+
+// denyAsServers denies the checks of a service that the catalog lacks, and every write with one of the given tokens.
+func (m *fakeCatalog) denyAsServers(tokens ...string) {
+	m.failWith(func(token string, r *catalog.Register, _ *catalog.Deregister) error {
+		orphan := r != nil && r.Service == nil && slices.ContainsFunc(r.Checks, func(c *catalog.Check) bool { return m.services[c.ServiceID] == nil })
+		if orphan || slices.Contains(tokens, token) {
+			return rpc.Errorf(rpc.PermissionDenied, "Permission denied")
+		}
+		return nil
+	})
+}
+
+func (m *fakeCatalog) fullSyncs() int {
+	synctest.Wait()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.reads
+}
+
+func TestRemovedInstanceReturnsWhenItRecovers(t *testing.T) {
+	running(t, noFullSync, func(b *fixture) {
+		b.register(&catalog.ServiceDefinition{Name: "web", Token: "web", Check: httpCheck()})
+		b.register(&catalog.ServiceDefinition{Name: "db", Token: "db", Check: httpCheck()})
+		synctest.Wait()
+		b.mem.denyAsServers("db")
+		b.runner.report("service:db", catalog.Passing, "") // another token's denial must not delay web
+		for range 3 {
+			b.runner.report("service:web", catalog.Critical, "")
+			b.wantInCatalog(catalog.Critical, "service:web")
+			b.must(b.mem.Deregister(b.t.Context(), "", &catalog.Deregister{ServiceID: "web"}))
+			b.runner.report("service:web", catalog.Passing, "")
+			time.Sleep(3 * time.Second)
+			b.wantInCatalog(catalog.Passing, "service:web")
+		}
+	})
+}
+
+func TestTokenWithoutPermissionCausesOneFullSync(t *testing.T) {
+	for _, size := range []struct{ services, checks int }{{1, 1}, {1, 20}, {20, 1}} {
+		t.Run(fmt.Sprintf("%d services with %d checks", size.services, size.checks), func(t *testing.T) {
+			running(t, noFullSync, func(b *fixture) {
+				b.register(&catalog.ServiceDefinition{Name: "allowed", Token: "other", Check: httpCheck()})
+				ids := []string{"service:allowed"}
+				for i := range size.services {
+					def := &catalog.ServiceDefinition{Name: fmt.Sprint("web", i), Token: "narrowed"}
+					for j := range size.checks {
+						check := httpCheck()
+						check.ID = fmt.Sprint(def.Name, "-", j)
+						def.Checks, ids = append(def.Checks, check), append(ids, check.ID)
+					}
+					b.register(def)
+				}
+				before := b.mem.fullSyncs()
+				b.mem.denyAsServers("narrowed")
+				for round := range 6 {
+					for _, id := range ids {
+						b.runner.report(id, []string{catalog.Passing, catalog.Critical}[round%2], "")
+						time.Sleep(5 * time.Second)
+					}
+					b.ServersChanged() // like a periodic full sync, it finds every second round equal to the catalog
+					time.Sleep(5 * time.Second)
+					before++
+				}
+				if got := b.mem.fullSyncs() - before; got != 1 {
+					b.t.Errorf("the denials caused %d full syncs, want 1", got)
+				}
+			})
+		})
+	}
+}
+
+// The checks of a service that the servers denied are denied too, and a full sync would learn nothing.
+func TestDeniedServiceCausesNoFullSync(t *testing.T) {
+	running(t, noFullSync, func(b *fixture) {
+		before := b.mem.fullSyncs()
+		b.mem.denyAsServers("wrong")
+		b.register(&catalog.ServiceDefinition{Name: "web", Token: "wrong", Check: httpCheck()})
+		synctest.Wait()
+		b.runner.report("service:web", catalog.Passing, "")
+		time.Sleep(time.Hour)
+		if got := b.mem.fullSyncs() - before; got != 0 {
+			b.t.Errorf("the denials caused %d full syncs", got)
+		}
 	})
 }

@@ -19,6 +19,7 @@ type table struct {
 	watches    map[string]chan struct{} // by service ID, "" for the node; closed when its checks change
 	dirty      map[key]struct{}         // entries that may differ from the catalog
 	denied     map[key]denial           // entries that ACLs denied, until they are in sync
+	resynced   map[key]string           // checks whose denial requested a full sync, with their tokens; see mayLackService
 	revision   uint64
 	registered chan struct{} // closed and replaced at each service registration
 
@@ -29,7 +30,7 @@ func newTable(node *catalog.Node, server bool) *table {
 	return &table{
 		node: node, server: server,
 		services: map[string]*service{}, checks: map[string]*check{}, nodeChecks: map[string]*check{}, dirty: map[key]struct{}{},
-		watches: map[string]chan struct{}{}, denied: map[key]denial{}, registered: make(chan struct{}),
+		watches: map[string]chan struct{}{}, denied: map[key]denial{}, resynced: map[key]string{}, registered: make(chan struct{}),
 	}
 }
 
@@ -202,6 +203,7 @@ func (t *table) markSynced(k key, revision uint64) {
 		delete(t.services, k.id)
 	} else {
 		delete(t.checks, k.id)
+		delete(t.resynced, k)
 	}
 }
 

@@ -259,6 +259,7 @@ func (t *table) markWritten(w *write) {
 	}
 	for _, c := range w.entries {
 		t.markSynced(c.key, c.revision)
+		delete(t.resynced, c.key)
 	}
 }
 
