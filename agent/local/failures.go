@@ -44,7 +44,7 @@ type syncFaults struct {
 
 func (f *syncFaults) noteWrite(w *write, err error) {
 	f.entries = f.entries || err != nil
-	if w.node && err == nil {
+	if w.node && (err == nil || isPolicyDenial(err)) { // discovery works without an agent token, and problem.CoordinatesDenied names it
 		f.node = nil
 	} else if w.node && len(w.entries) == 0 {
 		f.node = fmt.Errorf("node registration with the agent token: %w", err)

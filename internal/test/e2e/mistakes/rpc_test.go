@@ -43,6 +43,6 @@ func rpcRows() []row {
 			h := s.client(2, acls(nil))
 			return h, func() { h.put("/v1/agent/token/agent", object{"Token": rootToken}) }
 		},
-		code: problem.SyncFailed, cause: `lacks permission 'node:write'`, command: "troubleshoot leader",
+		code: problem.CoordinatesDenied, cause: `lacks permission 'node:write'`, command: "troubleshoot leader",
 	}}
 }

@@ -91,11 +91,26 @@ func TestMissingAgentTokenIsReported(t *testing.T) {
 		c.Add("s1", true, "bootstrap_expect = 1")
 		client := c.Add("c1", false)
 		c.Sleep(2 * time.Minute)
-		client.awaitRootCause(problem.SyncFailed, "node:write")
-		if r := client.Request("PUT", "/v1/agent/token/agent?token="+token, `{"Token": "`+token+`"}`); !r.OK() {
-			c.Fatalf("got %+v", r)
+		setToken := func(secret string) {
+			if r := client.Request("PUT", "/v1/agent/token/agent?token="+token, `{"Token": "`+secret+`"}`); !r.OK() {
+				c.Fatalf("got %+v", r)
+			}
+			c.Sleep(time.Minute)
 		}
-		c.Sleep(time.Minute)
+		wantNoAlert := func() {
+			client.awaitRootCause(problem.CoordinatesDenied, "node:write")
+			client.Problems.Gauges(func(k problem.Kind, problems int) {
+				if k.NeedsAction && problems > 0 {
+					c.Errorf("without a token, %s alerts", k.Code)
+				}
+			})
+		}
+		wantNoAlert()
+		setToken("99999999-2222-3333-4444-555555555555") // as if deleted
+		client.awaitRootCause(problem.SyncFailed, "ACL not found")
+		setToken("")
+		wantNoAlert()
+		setToken(token)
 		if list := client.Problems.List(); len(list) > 0 {
 			c.Errorf("with a token, got %+v", list)
 		}
