@@ -3,6 +3,7 @@ package cli
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -95,5 +96,31 @@ func TestOnlyALostLockKillsTheRestOfTheGroup(t *testing.T) {
 				t.Errorf("the command was not killed at the end of its grace period: %v after %s", err, time.Since(start))
 			}
 		})
+	}
+}
+
+// The subshell acts like a nested lictor lock, which kills its job just after the same grace period.
+func TestNestedLockGetsTimeToKillItsJob(t *testing.T) {
+	t.Parallel()
+	output, stdout, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer output.Close()
+	script := fmt.Sprintf(`(trap 'sleep %g; echo killed the job; exit' TERM; (echo started; exec sleep 60) & wait) & wait`, childGrace.Seconds()+0.1)
+	lost := make(chan struct{})
+	child, err := (&Console{Out: stdout}).Start(ChildCommand{Args: []string{"/bin/sh", "-c", script}, LockLost: lost})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _ = stdout.Close(), output.SetReadDeadline(time.Now().Add(time.Minute))
+	lines := bufio.NewReader(output)
+	if _, err := lines.ReadString('\n'); err != nil {
+		t.Fatal(err)
+	}
+	close(lost)
+	_ = child.Wait(nil, nil)
+	if rest, err := io.ReadAll(lines); string(rest) != "killed the job\n" {
+		t.Errorf("the nested command printed %q: %v", rest, err)
 	}
 }
