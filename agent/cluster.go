@@ -25,7 +25,7 @@ func (a *Agent) advertiseClusterID() {
 	}
 }
 
-// clusterIDTimeout limits how long awaitClusterID delays joins.
+// clusterIDTimeout limits how long awaitClusterID delays joins, and the reports that a -dev server runs.
 const clusterIDTimeout = 10 * time.Second
 
 // awaitClusterID blocks until a server that can bootstrap alone has its cluster ID. Without one, another cluster would admit it as

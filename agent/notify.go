@@ -52,10 +52,14 @@ func (r *readiness) notifyReady(started time.Time, retryJoin bool) {
 		for !r.pools.joined.Load() && r.pools.lan.NumMembers() < 2 && ctx.Err() == nil {
 			retry.Wait(ctx, nil, joinPoll)
 		}
+		late := ctx.Err() != nil
+		if r.pools.Cfg.Server.JoinFirst { // its join may have reached only itself
+			r.pools.awaitClusterID()
+		}
 		if r.ctx.Err() != nil {
 			return
 		}
-		if ctx.Err() != nil {
+		if late {
 			r.Log.Warn("reporting readiness to systemd although retry_join has not succeeded yet", "waited", joinWait)
 		}
 		send()

@@ -22,8 +22,21 @@ func (a *Agent) ReloadNow() { _ = a.Reload() }
 // DumpMetrics writes the metrics of the last interval as text.
 func (a *Agent) DumpMetrics(w io.Writer) error { return a.Metrics.Summary().Dump(w) }
 
-// LogStartup prints the startup banner and logs the agent's listeners.
+// LogStartup prints the startup banner and logs the agent's listeners. Scripts take that as the sign that a -dev server serves
+// requests, so one with join addresses does it in the background, once it has a cluster.
 func (a *Agent) LogStartup() {
+	if !a.Cfg.Server.JoinFirst {
+		a.logStartup()
+		return
+	}
+	a.tasks.Go(func() {
+		if a.pools.awaitClusterID(); a.pools.active() {
+			a.logStartup()
+		}
+	})
+}
+
+func (a *Agent) logStartup() {
 	a.printBanner()
 	for _, l := range a.listeners {
 		scheme := l.Addr().Network()

@@ -48,6 +48,7 @@ type Node struct {
 	hcl     []string
 	log     *logTail
 	running bool
+	dev     bool // as with -dev
 
 	// Settings is HCL that overrides the rest of the configuration from the next start or reload.
 	Settings string
@@ -128,7 +129,7 @@ func (n *Node) tryStart() error {
 }
 
 func (n *Node) load() (*config.Loaded, error) {
-	return config.Load(config.Options{Fragments: slices.Concat([]string{n.baseConfig(), n.cluster.extra}, n.hcl, []string{n.Settings})})
+	return config.Load(config.Options{Dev: n.dev, Fragments: slices.Concat([]string{n.baseConfig(), n.cluster.extra}, n.hcl, []string{n.Settings})})
 }
 
 func (n *Node) baseConfig() string {
