@@ -101,6 +101,15 @@ func interfaceIPs() ([]netip.Addr, error) {
 	return ips, err
 }
 
+// onOtherHost reports whether addr is known to belong to another host.
+func onOtherHost(addr netip.Addr) bool {
+	if !addr.IsGlobalUnicast() {
+		return false
+	}
+	host, err := interfaceIPs()
+	return err == nil && !slices.Contains(host, addr)
+}
+
 // err returns the current problem, or nil.
 func (m *addressMonitor) err() error {
 	if p := m.problem.Load(); p != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"lictor/internal/foundation/retry"
@@ -56,6 +57,19 @@ func (j *joinCheck) checkDev(members []Member) (err error) {
 		}
 	}
 	return err
+}
+
+// checkLoopback fails if the members include a server, and one of them could not reach this server's loopback address.
+func (j *joinCheck) checkLoopback(members []Member) error {
+	cfg := &j.pool.cfg
+	if cfg.OnOtherHost == nil || !slices.ContainsFunc(members, Member.IsServer) {
+		return nil
+	}
+	if i := slices.IndexFunc(members, func(m Member) bool { return cfg.OnOtherHost(m.Addr) }); i >= 0 {
+		return fmt.Errorf("member %q at %s is on another host, and cannot reach the loopback address of this -dev server: "+
+			"restart this server with -bind=ADDRESS, using an address that other hosts can reach", members[i].Name, members[i].AddrPort())
+	}
+	return nil
 }
 
 // devRemedy returns the end of the message with which a -dev server refuses a server of another cluster, or "" for other agents.

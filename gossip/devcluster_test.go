@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -133,6 +134,39 @@ func TestJoinWaitsUntilDevServerHasACluster(t *testing.T) {
 				}
 				s.until(time.Minute, "both are in one pool", all(s.pools, func(p *Pool) bool { return alive(p) == 2 }))
 			})
+		})
+	}
+}
+
+// Agents 1 and 2 stand for those of one host.
+func TestDevServerOnLoopbackJoinsOnlyItsOwnHost(t *testing.T) {
+	for _, cluster := range []string{"", "own"} {
+		simulate(t, func(s *sim) {
+			dev := s.start(1, func(c *Config) {
+				devServer(cluster)(c)
+				c.OnOtherHost = func(a netip.Addr) bool { return a.Compare(simAddr(2).Addr()) > 0 }
+			})
+			s.start(2, devServer(""))
+			s.start(3, devServer("other"))
+			s.join(s.start(4, nil), 3)
+			s.start(5, devServer(""))
+			s.start(6, storingServer("stored"))
+			addresses := []string{simAddr(2).String()}
+			for i := 3; i <= 6; i++ {
+				addresses = append(addresses, simAddr(i).String())
+				if n, err := dev.Join(context.Background(), []string{simAddr(i).String()}); n != 0 || err == nil || !strings.Contains(err.Error(), "-bind") {
+					t.Errorf("joined %d at agent %d: %v", n, i, err)
+				}
+			}
+			if n, err := dev.Join(context.Background(), addresses); n != 1 {
+				t.Errorf("joined %d of mixed addresses: %v", n, err)
+			}
+			time.Sleep(time.Minute)
+			for i, p := range s.pools[1:] {
+				if _, listed := p.Member(dev.cfg.NodeName); listed != (i == 0) {
+					t.Errorf("%s lists the -dev server: %t", p.cfg.NodeName, listed)
+				}
+			}
 		})
 	}
 }

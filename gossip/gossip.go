@@ -110,6 +110,9 @@ type Config struct {
 	AwaitingRestore func() bool
 	// OnlyDevServers keeps a server in the LAN pool away from servers without Tags.Dev until it has a cluster. It needs ProbeServer.
 	OnlyDevServers bool
+	// OnOtherHost reports whether an address belongs to another host. A -dev server that advertises loopback sets it, and then joins
+	// no cluster with a member there. It needs ProbeServer, and may be nil.
+	OnOtherHost func(netip.Addr) bool
 	// RefusesDatacenter reports whether a datacenter's servers must not be members. It must not block or call the pool, and may be nil.
 	RefusesDatacenter func(name string) bool
 	// ClusterID replaces Tags.ClusterID when the pool starts, for a server that opens its data after New. It may be nil.

@@ -145,6 +145,9 @@ func (j *joinCheck) checkRejoin() error {
 // already has a Lictor cluster passes, so that a stray Consul server cannot lock that cluster's agents out, and so that a server
 // with await_restore can be added to a restored cluster. A -dev server without a cluster has a stricter rule.
 func (j *joinCheck) check(members []Member) error {
+	if err := j.checkLoopback(members); err != nil {
+		return err
+	}
 	if j.seeksDevCluster() {
 		return j.checkDev(members)
 	}
