@@ -45,6 +45,16 @@ func (g LANGoal) isAlone() bool {
 	return servers == 0 && !g.isSingleServer()
 }
 
+// lacksQuorum reports whether this server has Raft peers, but no leader.
+func (g LANGoal) lacksQuorum() bool {
+	if g.Raft == nil {
+		return false
+	}
+	peers, _, err := g.Raft.Servers()
+	leader, _ := g.Raft.Leader()
+	return err == nil && len(peers) > 1 && leader == ""
+}
+
 func (g LANGoal) isSingleServer() bool {
 	if g.Raft == nil {
 		return false

@@ -57,20 +57,26 @@ func (l *Loop) aloneCode() problem.Code {
 	return problem.WANJoinFailed
 }
 
-// reportFailure reports a failed attempt of RetryJoin, and returns its code. Only an agent that is alone has not joined: a stale
-// address must not pass for the cause of a lost quorum.
-func (l *Loop) reportFailure(addresses []string, err error) problem.Code {
+// report reports a failed attempt, and returns its code. Only an agent that is alone has not joined, and a server without a quorum
+// has no_leader instead: neither a stale address nor a stopped peer must pass for the cause of a lost quorum.
+func (l *Loop) report(subject string, err error) problem.Code {
 	code, other := problem.JoinIncomplete, l.aloneCode()
+	goal, lan := l.cfg.Goal.(LANGoal)
 	alone := l.isAlone()
-	if alone || (!l.isLAN() && l.sources[RetryJoin].joined) {
+	if (alone && !goal.lacksQuorum()) || (!lan && l.sources[RetryJoin].joined) {
 		code, other = other, code
 	}
-	l.cfg.Problems.Report(other, l.cfg.Key, nil)
-	l.cfg.Problems.Report(code, l.cfg.Key, errors.Join(wrongPort(addresses, l.cfg.Pool.Addr(), l.isLAN()), err))
+	l.cfg.Problems.Report(other, subject, nil)
+	l.cfg.Problems.Report(code, subject, err)
 	if alone {
 		retry.Wake(l.alone)
 	}
 	return code
+}
+
+// reportFailure reports a failed attempt of RetryJoin, and returns its code.
+func (l *Loop) reportFailure(addresses []string, err error) problem.Code {
+	return l.report(l.cfg.Key, errors.Join(wrongPort(addresses, l.cfg.Pool.Addr(), l.isLAN()), err))
 }
 
 func (l *Loop) reportSuccess() {
@@ -84,10 +90,10 @@ func (l *Loop) reportRejoin(attempts int) {
 	if err == nil || !l.isLAN() || len(l.cfg.Addresses()) > 0 || !l.isAlone() {
 		return
 	}
-	l.cfg.Problems.Report(problem.JoinFailed, previousSubject, err)
-	retry.Wake(l.alone)
+	code := l.report(previousSubject, err)
+	retry.Wake(l.alone) // even if an agent has just joined, because only watchAlone ends this problem
 	if attempts >= quietRejoins && l.rejoinLog.Allow("") {
-		l.cfg.Log.Warn("failed to rejoin the members from before the restart, trying again", problem.Attribute, string(problem.JoinFailed), "error", err)
+		l.cfg.Log.Warn("failed to rejoin the members from before the restart, trying again", problem.Attribute, string(code), "error", err)
 	}
 }
 
@@ -105,5 +111,6 @@ func (l *Loop) watchAlone(ctx context.Context) {
 		}
 		l.cfg.Problems.Report(l.aloneCode(), l.cfg.Key, nil)
 		l.cfg.Problems.Report(l.aloneCode(), previousSubject, nil)
+		l.cfg.Problems.Report(problem.JoinIncomplete, previousSubject, nil)
 	}
 }

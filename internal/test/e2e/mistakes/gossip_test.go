@@ -50,6 +50,41 @@ func gossipRows() []row {
 			},
 			code: problem.JoinFailed, cause: "failed to join 10.0.0.1:8301",
 		}, {
+			name: "-dev joins another host without -bind",
+			stage: func(s *site) (*host, func()) {
+				other := s.dev(1).start().ready()
+				h := s.dev(2)
+				delete(h.Settings, "bind_addr")
+				if !h.start().ready().IsLeader() {
+					s.t.Error("the server on loopback does not lead")
+				}
+				var members []any
+				if err := other.Call("GET", "/v1/agent/members", nil, &members); err != nil || len(members) != 1 {
+					s.t.Errorf("the other host lists %v: %v", members, err)
+				}
+				return h, func() { h.start(object{"bind_addr": h.address}).ready() }
+			},
+			code: problem.JoinIncomplete, cause: "-bind=ADDRESS", command: leader, log: "-bind=ADDRESS", never: "Set bootstrap_expect",
+		}, {
+			name: "two of three servers are down",
+			stage: func(s *site) (*host, func()) {
+				servers := s.threeServers(nil)
+				servers[1].Kill()
+				servers[2].Kill()
+				s.eventually("the survivor has failed to join the others", func() error {
+					return row{code: problem.JoinIncomplete, cause: "connection refused"}.listed(servers[0])
+				})
+				return servers[0], func() { servers[1].start(); servers[2].start() }
+			},
+			code: problem.NoLeader, cause: "is unreachable", command: leader, log: "has no leader", never: "cannot join the cluster",
+		}, {
+			name: "a server restarts with another gossip key",
+			stage: func(s *site) (*host, func()) {
+				h := s.threeServers(object{"encrypt": key["encrypt"], "disable_keyring_file": true})[0]
+				return h.start(otherKey), func() { h.start(key) }
+			},
+			cause: "no installed keys could decrypt", command: leader, log: "failed to join the cluster.*no installed keys could decrypt",
+		}, {
 			name: "WAN join with another gossip key",
 			stage: func(s *site) (*host, func()) {
 				s.server(1, key).ready()
@@ -93,4 +128,23 @@ func gossipRows() []row {
 			code: problem.CredentialRequestFailed, cause: "10.0.0.1:8300", command: leader, prints: "allow_tls", log: "certificate request failed",
 		},
 	}
+}
+
+// dev creates a host with a -dev server, and does not start it.
+func (s *site) dev(n int) *host {
+	h := s.host(n)
+	h.Flags = []string{"-dev"}
+	delete(h.Settings, "data_dir")
+	return h
+}
+
+// threeServers starts a cluster whose servers all have the same retry_join.
+func (s *site) threeServers(settings object) (servers []*host) {
+	for n := 1; n <= 3; n++ {
+		servers = append(servers, s.server(n, settings, object{"bootstrap_expect": 3, "retry_join": []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}}))
+	}
+	for _, h := range servers {
+		h.ready()
+	}
+	return servers
 }
