@@ -93,6 +93,27 @@ func TestUnreachableAdvertiseAddressIsReported(t *testing.T) {
 	})
 }
 
+// A client with a bad link suspects the healthy agents, and fails their probes.
+func TestLossyClientCausesNoAlertAndIsNamed(t *testing.T) {
+	simulate(t, func(s *sim) {
+		p := s.tracked(1, server("one"))
+		for range 10 {
+			p.problems.observeLine("memberlist: Refuting a suspect message (from: lossy)")
+			p.problems.observeLine("memberlist: Suspect lossy has failed, no acks received")
+			time.Sleep(31 * time.Second)
+		}
+		counts := map[problem.Code]int{}
+		p.cfg.Problems.Gauges(func(k problem.Kind, n int) {
+			if counts[k.Code] = n; k.NeedsAction {
+				t.Errorf("%s alerts on a healthy server", k.Code)
+			}
+		})
+		if counts[problem.AgentSuspected] != 1 || counts[problem.MemberFlapping] != 1 {
+			t.Errorf("the root causes are %v", counts)
+		}
+	})
+}
+
 func TestCloneThatJoinedIsReportedOnBothHosts(t *testing.T) {
 	for stopped := range 2 {
 		simulate(t, func(s *sim) {
