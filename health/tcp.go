@@ -39,3 +39,25 @@ func (p *tcpProber) probe(ctx context.Context) result {
 	conn.Close()
 	return passing(fmt.Sprintf("TCP connect %s: Success", p.address))
 }
+
+// A tcpFallback dials a second address if a TCP check fails. Each dial has the whole timeout, because the first may hang.
+type tcpFallback struct {
+	first   prober
+	address func() string // see Check.TCPFallback
+	second  tcpProber     // without an address
+}
+
+func (p *tcpFallback) probe(ctx context.Context) result {
+	first, second := p.first.probe(ctx), p.second
+	if first.err == nil || ctx.Err() != nil {
+		return first
+	}
+	if second.address = p.address(); second.address == "" {
+		return first
+	}
+	r := second.probe(ctx)
+	if r.err != nil {
+		r.output = first.output + "; " + r.output
+	}
+	return r
+}

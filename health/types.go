@@ -54,6 +54,9 @@ func periodic(build builder) func(*Scheduler, *entry) error {
 			return err
 		}
 		e.prober = p
+		if e.TCPFallback != nil {
+			e.prober = &tcpFallback{p, e.TCPFallback, tcpProber{timeout: timeout(e.Definition, DefaultTimeout), dialer: s.environment.dial()}}
+		}
 		s.scheduleFirst(e)
 		return nil
 	}

@@ -184,7 +184,7 @@ func (e exposure) reroute(d *catalog.CheckDefinition) *catalog.CheckDefinition {
 	if e.path.ListenerPort == 0 {
 		return d
 	}
-	routed, listener := *d, net.JoinHostPort(e.host, strconv.Itoa(e.path.ListenerPort))
+	routed, listener := *d, hostPort(e.host, e.path.ListenerPort)
 	if d.Type() == catalog.TypeGRPC {
 		address, _, _ := strings.Cut(d.GRPC, "/")
 		routed.GRPC = listener + d.GRPC[len(address):]

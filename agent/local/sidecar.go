@@ -3,6 +3,7 @@ package local
 import (
 	"net"
 	"strconv"
+	"strings"
 
 	"lictor/catalog"
 	"lictor/internal/rpc"
@@ -34,7 +35,7 @@ func (s *sidecarPlanner) withSidecar(r registration, used portSet) ([]registrati
 	if len(d.AllChecks()) == 0 {
 		d.Checks = sidecarChecks(d, r.def.ID)
 	}
-	d.Address = firstOf(d.Address, r.def.Address) // after the checks, which default to localhost
+	d.Address = firstOf(d.Address, r.def.Address) // after the checks, which dial loopback first: see fallbackAddress
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
@@ -71,7 +72,7 @@ func sidecarDefinition(parent *catalog.ServiceDefinition) *catalog.ServiceDefini
 		p.LocalServiceSocketPath = parent.SocketPath
 	}
 	if p.LocalServiceSocketPath == "" {
-		p.LocalServiceAddress = firstOf(p.LocalServiceAddress, "127.0.0.1")
+		p.LocalServiceAddress = firstOf(p.LocalServiceAddress, loopback)
 		if p.LocalServicePort == 0 {
 			p.LocalServicePort = parent.DefaultPort()
 		}
@@ -82,14 +83,40 @@ func sidecarDefinition(parent *catalog.ServiceDefinition) *catalog.ServiceDefini
 
 // sidecarChecks returns the default checks of a sidecar: a TCP check of its listener and an alias of its service.
 func sidecarChecks(d *catalog.ServiceDefinition, serviceID string) []*catalog.CheckDefinition {
-	address := net.JoinHostPort(firstOf(d.Address, "127.0.0.1"), strconv.Itoa(d.Port))
 	return []*catalog.CheckDefinition{
-		{Name: "Connect Sidecar Listening", TCP: address, Interval: sidecarInterval},
+		{Name: sidecarCheckName, TCP: hostPort(firstOf(d.Address, loopback), d.Port), Interval: sidecarInterval},
 		{Name: "Connect Sidecar Aliasing " + serviceID, AliasService: serviceID},
 	}
 }
 
-const sidecarInterval = catalog.Duration(10e9)
+const (
+	sidecarCheckName = "Connect Sidecar Listening"
+	sidecarInterval  = catalog.Duration(10e9)
+	loopback         = "127.0.0.1"
+)
+
+// fallbackAddress returns the registered address of a proxy if c is its default check and dials loopback, and otherwise "". A proxy
+// may listen only on that address, or be unable to reach it behind NAT, so the check needs both. The default check of a gateway
+// comes from "connect envoy -register". Nothing marks a stored check as a default one, so its fields identify it.
+func (s *supervisor) fallbackAddress(c *catalog.CheckDefinition, serviceID string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.table.service(serviceID)
+	if e == nil || c.TCP != hostPort(loopback, e.row.Port) || c.Interval != sidecarInterval || c.Timeout != 0 || c.TCPUseTLS {
+		return ""
+	}
+	ofSidecar := e.parent != "" && c.ID == "service:"+serviceID+":1" && c.Name == sidecarCheckName
+	ofGateway := e.row.Address == "" && c.ID == "service:"+serviceID && c.Name == e.row.Kind+" listening"
+	if address := hostPort(firstOf(e.row.Address, s.table.node.Address), e.row.Port); (ofSidecar || ofGateway) && address != c.TCP {
+		return address
+	}
+	return ""
+}
+
+// hostPort is net.JoinHostPort for a registered address, which may have brackets.
+func hostPort(host string, port int) string {
+	return net.JoinHostPort(strings.Trim(host, "[]"), strconv.Itoa(port))
+}
 
 // A portSet holds the ports that a new sidecar must not get.
 type portSet map[int]bool
