@@ -3,6 +3,7 @@ package resources
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -29,6 +30,13 @@ func (g *generator) addExposedPaths() {
 	}
 	if node := hostRange(g.snap.NodeAddress); node != nil && node.AddressPrefix != "::1" {
 		sources = append(sources, node)
+	}
+	// A connection to a local address has that address as its source. An address that the proxy does not bind may be a shared NAT's.
+	if own := g.snap.Service.Address; own == g.inboundAddress() {
+		r := hostRange(own)
+		if r != nil && !slices.ContainsFunc(sources, func(s *corev3.CidrRange) bool { return s.AddressPrefix == r.AddressPrefix }) {
+			sources = append(sources, r)
+		}
 	}
 	for _, path := range g.snap.ExposedChecks {
 		add(path, &listenerv3.FilterChainMatch{SourcePrefixRanges: sources})

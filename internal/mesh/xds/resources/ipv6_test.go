@@ -31,3 +31,31 @@ func TestDefaultIPv6ListenerAcceptsIPv4(t *testing.T) {
 		}
 	}
 }
+
+func TestExposedCheckAcceptsOwnAddress(t *testing.T) {
+	for name, c := range map[string]struct {
+		address, proxy string
+		want           int
+	}{
+		"IPv4":               {"192.0.2.7", `{}`, 1},
+		"IPv6":               {"2001:db8::7", `{}`, 1},
+		"the node's address": {"192.0.2.1", `{}`, 1},
+		"hostname":           {"web.example", `{}`, 0},
+		"behind NAT":         {"192.0.2.7", withProxyConfig("bind_address", "0.0.0.0"), 0},
+	} {
+		snap := sidecarSnapshot(t, c.proxy)
+		snap.NodeAddress, snap.Service.Address = "192.0.2.1", c.address
+		snap.ExposedChecks = []catalog.ExposePath{{Path: "/up", ListenerPort: 21500}}
+		got := 0
+		for _, l := range generateRepeatedly(t, snap).Listeners {
+			for _, source := range l.FilterChains[0].GetFilterChainMatch().GetSourcePrefixRanges() {
+				if source.AddressPrefix == c.address {
+					got++
+				}
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: %s is among the sources %d times, want %d", name, c.address, got, c.want)
+		}
+	}
+}
