@@ -41,6 +41,8 @@ type options struct {
 	acls    bool
 	relay   bool  // proxies reach the agent through a relay
 	primary *mesh // makes this mesh dc2, which has the config entries of its primary
+
+	configure func(server, client *proccluster.Agent) // runs before the agents start
 }
 
 func startMesh(t *testing.T, o options) *mesh {
@@ -58,6 +60,9 @@ func startMesh(t *testing.T, o options) *mesh {
 	if o.primary != nil {
 		m.Set(object{"datacenter": "dc2"})
 		m.server.Set(object{"datacenter": "dc2", "retry_join_wan": []string{o.primary.server.Addr("serf_wan")}, "retry_interval_wan": "300ms"})
+	}
+	if o.configure != nil {
+		o.configure(m.server, m.Agent)
 	}
 	c.Start()
 	if o.relay {
