@@ -105,7 +105,7 @@ type address struct {
 }
 
 func tcpAddress(host string, port int) address {
-	return address{network: "tcp", name: net.JoinHostPort(host, strconv.Itoa(port))}
+	return address{network: "tcp", name: net.JoinHostPort(strings.Trim(host, "[]"), strconv.Itoa(port))}
 }
 
 func (a address) dial(ctx context.Context, d *socket.Dialer) (net.Conn, error) {

@@ -52,7 +52,7 @@ func TestDistinctAddresses(t *testing.T) {
 		exposed := object{"Checks": true}
 		api := m.registerAt("api", m.service, object{"Proxy": object{"Expose": exposed}})
 		m.launchEnvoy(m.Agent, "api-sidecar-proxy")
-		rpc := m.registerAt("rpc", m.service, object{})
+		rpc := m.registerAt("rpc", strings.TrimSuffix(net.JoinHostPort(m.service, ""), ":"), object{}) // some tools register IPv6 in brackets
 		db := m.registerAt("db", m.service, object{"Address": m.sidecar})
 		for _, id := range []string{"rpc", "db"} {
 			proccluster.StartProcess(t, "the built-in proxy of "+id, m.CLI("connect", "proxy", "-sidecar-for="+id))
