@@ -163,6 +163,9 @@ func (ar *aclResolver) open(caller rpc.Caller, views func() *view.Views, node *r
 	case ar.resolve != nil:
 	case !ar.Cfg.ACL.Enabled:
 		ar.resolve = allowAll
+		if ar.Tokens.Get(token.Default) != "" {
+			ar.Log.Warn("acl.tokens.default applies although acl.enabled is not set: if the servers enforce ACLs, requests without a token have its permissions")
+		}
 	case node == nil:
 		ar.resolve = ar.clientResolver()
 	default:

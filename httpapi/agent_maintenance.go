@@ -25,7 +25,7 @@ func (h agentServiceHandler) nodeMaintenance(w http.ResponseWriter, r *http.Requ
 	if err := registry.CheckTargetNode(h.Node, parameters(r).Get("expect-node")); err != nil {
 		return nil, err
 	}
-	return emptyResponse(w, h.SetNodeMaintenance(r.Context(), enable, parameters(r).Get("reason"), requestToken(r)))
+	return emptyResponse(w, h.SetNodeMaintenance(r.Context(), enable, parameters(r).Get("reason"), h.registrationToken(r)))
 }
 
 // serviceMaintenance handles PUT /v1/agent/service/maintenance/ID, with ?enable and ?reason.

@@ -18,7 +18,8 @@ import (
 func (s *Server) registryRequest(r *http.Request) registry.Request {
 	authorizer := func() (acl.Authorizer, error) { return s.authorizer(r) }
 	diagnosis := r.URL.RawQuery != "" && parameters(r).Has("diagnosis")
-	return registry.Request{Token: requestToken(r), Source: clientSource(r), Diagnosis: diagnosis, Authorizer: authorizer}
+	return registry.Request{Token: requestToken(r), SavedToken: s.registrationToken(r), Source: clientSource(r),
+		Diagnosis: diagnosis, Authorizer: authorizer}
 }
 
 // registrations lists services and checks. The caller must filter them by ACLs.

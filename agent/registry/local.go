@@ -135,7 +135,7 @@ func (l *Local) RegisterService(ctx context.Context, r Request, d *catalog.Servi
 			return err
 		}
 	}
-	return l.Services.RegisterService(ctx, d, r.Token, replaceChecks)
+	return l.Services.RegisterService(ctx, d, r.SavedToken, replaceChecks)
 }
 
 // authorizeOverrides requires mesh:write for an Envoy override that the instance does not have yet. A client that reads a proxy and
@@ -164,7 +164,7 @@ func (l *Local) SetMaintenance(ctx context.Context, r Request, m Maintenance) er
 	if err := CheckTargetNode(l.Node, m.ExpectNode); err != nil {
 		return err
 	}
-	return l.Services.SetServiceMaintenance(ctx, m.ServiceID, m.Enable, m.Reason, r.Token)
+	return l.Services.SetServiceMaintenance(ctx, m.ServiceID, m.Enable, m.Reason, r.SavedToken)
 }
 
 // CheckTargetNode rejects a request that is meant for another node, as can happen behind a load balancer. An empty expected
@@ -214,7 +214,7 @@ func (l *Local) RegisterCheck(ctx context.Context, r Request, d *catalog.CheckDe
 	if err := validateCheck(d); err != nil {
 		return err
 	}
-	return l.Checks.RegisterCheck(ctx, d, r.Token)
+	return l.Checks.RegisterCheck(ctx, d, r.SavedToken)
 }
 
 // DeregisterCheck implements Registry.

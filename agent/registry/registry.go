@@ -46,9 +46,10 @@ type Checks interface {
 
 // A Request identifies the client of an operation.
 type Request struct {
-	Token     string // ACL token secret
-	Source    string // see rpc.Header.Source
-	Diagnosis bool   // see rpc.Header.Diagnosis
+	Token      string // ACL token secret
+	SavedToken string // the secret that Local saves with a registration; "" selects the agent's current default token
+	Source     string // see rpc.Header.Source
+	Diagnosis  bool   // see rpc.Header.Diagnosis
 	// Authorizer resolves the token on this agent.
 	Authorizer func() (acl.Authorizer, error)
 }
