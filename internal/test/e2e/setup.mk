@@ -1,11 +1,15 @@
 # What the steps in .ci/steps need. It is downloaded and built first, so that suites can run side by side and without a network.
-.PHONY: modules web-deps api-clients release-last k8s-releases
+.PHONY: modules web-deps api-clients release-last k8s-releases skewable
 
 modules:
 	for module in . cmd/lictor-k8s cmd/lictor-discover dist/tools internal/test/bench/peers; do $(GO) mod download -C $$module || exit; done
 web-deps: $(WEB_DEPS)
 api-clients: build
 	$(E2E) -run 'Client/./^$$' ./internal/test/e2e/apisuite
+# An agent whose clocks a test can move. Its overlay of Go's library recompiles every package: see internal/test/kit/movedclock.
+skewable:
+	$(GO) run ./internal/test/kit/movedclock/overlay "$$($(GO) env GOROOT)" bin/overlay
+	$(GO) build -overlay bin/overlay/overlay.json -ldflags '$(GO_LDFLAGS)' -o bin/lictor-skewable ./cmd/lictor
 
 $(foreach version,$(RELEASES),$(eval release-$(version): $(call released,$(version))))
 $(foreach version,$(RELEASES),$(eval releases-from-$(version): $(call released,$(call releases_from,$(version)))))

@@ -12,7 +12,7 @@ e2e-autojoin: build build-discover ## join agents through mocks of EC2 and the K
 	$(E2E) -parallel 3 -exec 'unshare --map-root-user --net' ./internal/test/e2e/autojoin
 	.ci/lint-discover
 e2e-chaos: build ## five minutes of partitions, pauses, kills and leadership transfers; needs root, iproute2 and iptables
-	$(E2E) -timeout 60m -skip Federation ./internal/test/e2e/chaos
+	$(E2E) -timeout 60m -skip 'Federation|NetworkClock' ./internal/test/e2e/chaos
 e2e-conformance: build ## compare HTTP, DNS and CLI responses with recordings of Consul; RUN=REGEXP selects scenarios
 	.ci/conformance '$(value RUN)'
 e2e-container: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
@@ -33,8 +33,8 @@ e2e-envoy-manual: build ## run the manual's Envoy examples and a Nomad job on th
 e2e-examples: build ## run the programs in docs/examples against each other; needs Debian's python3-consul2
 	$(GO) build -o bin/hello-go ./docs/examples/go
 	$(E2E) ./internal/test/e2e/examples
-e2e-federation: build ## test WAN federation with latency, packet loss, partitions and clock skew: six minutes; needs root, iproute2 and TUN devices
-	$(E2E) -timeout 15m -run Federation ./internal/test/e2e/chaos
+e2e-federation: build skewable ## test WAN federation with latency, packet loss, partitions and clock skew: six minutes; needs root, iproute2 and TUN devices
+	$(E2E) -timeout 15m -run 'Federation|NetworkClock' ./internal/test/e2e/chaos
 e2e-gateway-federation: build ## federate three datacenters with the same private addresses through mesh gateways, and restart everything; needs Linux, iproute2, iptables, and Envoy in PATH or ENVOY=/path
 	$(E2E) -parallel 2 -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/gatewayfederation
 e2e-gossip-scale: ## run a 1,000-member gossip pool and a WAN of 20 datacenters, in one process: about ten minutes

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"lictor/internal/test/kit/movedclock"
 	"lictor/internal/test/kit/proccluster"
 )
 
@@ -15,8 +16,8 @@ import (
 type agent struct {
 	*proccluster.Agent
 	*host
-	clock *clock // nil means the system clock
-	proxy *proxy // in front of the RPC port; may be nil
+	clock *movedclock.Clock // nil means the system clock
+	proxy *proxy            // in front of the RPC port; may be nil
 }
 
 // newHostAgent returns an agent that runs on h, and keeps its log and data under dir.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"lictor/internal/test/kit/movedclock"
 	"lictor/internal/test/kit/proccluster"
 )
 
@@ -37,10 +38,9 @@ const (
 // newSkewedFederation starts all agents and waits until each accepts a write.
 func newSkewedFederation(t *testing.T) *skewedFederation {
 	t.Helper()
-	program := buildSkewable(t)
 	n, dir := newNetwork(t), workDir(t, "clocks")
 	f := &skewedFederation{cluster: &cluster{network: n, dir: dir, http: n.http(30 * time.Second)}, root: "5e1f8b6a-0f4b-4b0e-9a64-2f3f0a0c0001"}
-	certClock := newClock(t, program, filepath.Join(dir, "certs.clock"), certSkew)
+	certClock := movedclock.New(t, filepath.Join(dir, "certs.clock"), certSkew)
 	f.runTLS(t, certClock, "ca", "create")
 	var hosts []*host
 	for _, name := range []string{"s1", "s2", "s3", "c1", "c2", "s4", "s5"} {
@@ -57,8 +57,8 @@ func newSkewedFederation(t *testing.T) *skewedFederation {
 			conf[k] = v
 		}
 		a := f.newAgent(t, h, conf)
-		a.clock = newClock(t, program, filepath.Join(dir, h.name+".clock"), skew)
-		a.Path, a.Env = program, a.clock.environ()
+		a.clock = movedclock.New(t, filepath.Join(dir, h.name+".clock"), skew)
+		a.Path, a.Env = movedclock.Binary(), proccluster.Environ(a.clock.Env())
 		return a
 	}
 	server := func(h *host, dc string, skew time.Duration, overrides map[string]any) *agent {
@@ -91,9 +91,9 @@ func newSkewedFederation(t *testing.T) *skewedFederation {
 }
 
 // runTLS runs `lictor tls` with clock c and returns the path of the newest server certificate, without its extension.
-func (f *skewedFederation) runTLS(t *testing.T, c *clock, args ...string) string {
+func (f *skewedFederation) runTLS(t *testing.T, c *movedclock.Clock, args ...string) string {
 	t.Helper()
-	c.run(t, f.dir, append([]string{"tls"}, args...)...)
+	runWithClock(t, c, f.dir, append([]string{"tls"}, args...)...)
 	keyFiles, err := filepath.Glob(f.path("*-server-consul-*-key.pem"))
 	if err != nil {
 		t.Fatal(err)
@@ -172,7 +172,7 @@ func TestFederationClocks(t *testing.T) {
 				if (i+j)%2 == 1 {
 					jump = -jump
 				}
-				a.clock.set(t, jump)
+				proccluster.Must(t, a.clock.Set(jump))
 			}
 		})
 	})
@@ -355,7 +355,7 @@ func (f *skewedFederation) checkInvalidCertificates(t *testing.T) {
 		}
 	}
 	f.behind.Kill()
-	f.behind.clock.set(t, 2*certSkew)
+	proccluster.Must(t, f.behind.clock.Set(2*certSkew))
 	proccluster.Must(t, f.behind.Start())
 	within(t, "the agent logs the certificate error", 30*time.Second, func() error {
 		if strings.Count(f.behind.Log(), "certificate has expired or is not yet valid: current time") == 0 {
@@ -363,6 +363,6 @@ func (f *skewedFederation) checkInvalidCertificates(t *testing.T) {
 		}
 		return nil
 	})
-	f.behind.clock.set(t, 0)
+	proccluster.Must(t, f.behind.clock.Set(0))
 	within(t, "the agent recovers with a correct clock", time.Minute, func() error { return f.behind.Call("PUT", "/v1/kv/ready?token="+f.root, "1", nil) })
 }
