@@ -11,6 +11,8 @@ e2e-arm64: build ## run an arm64 server in a cluster with two amd64 servers; nee
 e2e-autojoin: build build-discover ## join agents through mocks of EC2 and the Kubernetes API; needs Linux and iproute2
 	$(E2E) -parallel 3 -exec 'unshare --map-root-user --net' ./internal/test/e2e/autojoin
 	.ci/lint-discover
+e2e-calendar: skewable ## let days and years pass on agents with the default lifetimes, and switch off, suspend and misdate hosts; takes RUN=REGEXP; needs Linux and iproute2
+	$(E2E) -parallel 6 -timeout 30m -exec 'unshare --map-root-user --net' ./internal/test/e2e/calendar
 e2e-chaos: build ## five minutes of partitions, pauses, kills and leadership transfers; needs root, iproute2 and iptables
 	$(E2E) -timeout 60m -skip 'Federation|NetworkClock' ./internal/test/e2e/chaos
 e2e-conformance: build ## compare HTTP, DNS and CLI responses with recordings of Consul; RUN=REGEXP selects scenarios
