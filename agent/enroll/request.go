@@ -167,11 +167,11 @@ func (h *Host) connect(ctx context.Context, q *request, address string) (*server
 	server, responded := new(serverConn), false
 	verify := func(s tls.ConnectionState) error {
 		responded, server.leaf = true, s.PeerCertificates[0]
-		err := enrollment.VerifyServer(slices.Concat(s.PeerCertificates, q.known), name, enrollment.Trust{CAHash: q.pin})
+		err := enrollment.VerifyServer(slices.Concat(s.PeerCertificates, q.known), name, enrollment.Trust{CAHash: q.pin, Retired: true})
 		if server.pinned = err == nil; len(q.roots) == 0 {
 			return err
 		}
-		err = enrollment.VerifyServer(s.PeerCertificates, name, enrollment.Trust{Roots: q.roots})
+		err = enrollment.VerifyServer(s.PeerCertificates, name, enrollment.Trust{Roots: q.roots, Retired: true})
 		if err != nil && server.pinned {
 			return fmt.Errorf("this host is enrolled in another cluster, or under a CA that the servers do not have; to join anyway, erase %s", h.dataDir())
 		}
