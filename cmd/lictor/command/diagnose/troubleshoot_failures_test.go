@@ -145,3 +145,16 @@ func TestServersThatCannotSignAreNamed(t *testing.T) {
 		t.Errorf("got:\n%s", got)
 	}
 }
+
+// Gossip forgets a failed server after 72 hours, but Raft does not.
+func TestUnhealthyServerWithoutNameHasItsRaftID(t *testing.T) {
+	got := diagnoseAgent(t, (*diagnosis).leader, map[string]string{
+		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+		"/v1/operator/autopilot/health": `{"Servers": [{"ID": "1234", "Address": "10.0.0.3:8300"}]}`,
+	})
+	for _, want := range []string{"server 1234 at 10.0.0.3:8300", "remove-peer -id=1234", "lictor cluster remove NAME", "lictor cluster status"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in:\n%s", want, got)
+		}
+	}
+}
