@@ -377,6 +377,9 @@ func TestCertificateExpiryWarning(t *testing.T) {
 	if !strings.Contains(s.log.String(), "certificate expires soon") {
 		t.Error("no expiry warning was logged")
 	}
+	if got := s.Problems.LastError(problem.CertificateExpiring); !strings.Contains(got, "cert_file") {
+		t.Errorf("the problem is %q", got)
+	}
 	if got := s.get("/v1/agent/metrics"); !strings.Contains(got, "agent.tls.cert.expiry") {
 		t.Errorf("no metric in %s", got)
 	}

@@ -26,8 +26,9 @@ type transport struct {
 	certs   *tlsconfig.Store
 	mux     *rpc.Mux // nil on client agents
 
-	certsInvalid atomic.Bool           // the last result of reportCerts
-	reloadErr    atomic.Pointer[error] // why the changed certificate files were not loaded; nil or a nil error if they were
+	certsInvalid  atomic.Bool           // reportCerts last found an invalid certificate
+	certsExpiring atomic.Int64          // how many expiring ones it found
+	reloadErr     atomic.Pointer[error] // why the changed certificate files were not loaded; nil or a nil error if they were
 
 	server   atomic.Pointer[server.Server] // nil on client agents, and until openMode has created it
 	gateways *gatewayDialer                // nil unless this server is configured to federate through mesh gateways

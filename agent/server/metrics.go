@@ -68,6 +68,18 @@ func (g featureGauges) caExpiry(emit telemetry.Emit) {
 	}
 }
 
+// MeshRoot returns the active root of the mesh CA, or nil if there is none or the mesh is disabled. It may be called during Open.
+func (s *Server) MeshRoot() *ca.Root {
+	if db := s.openState.Load(); db != nil && s.Settings.Mesh.Connect.Enabled {
+		for root := range ca.RootTable.All(db.ReadUnwatched()) {
+			if root.Active {
+				return root
+			}
+		}
+	}
+	return nil
+}
+
 // countedListener counts accepted connections.
 type countedListener struct {
 	net.Listener

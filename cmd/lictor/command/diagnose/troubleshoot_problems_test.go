@@ -70,3 +70,14 @@ func TestFindingsUseTheAgentsErrors(t *testing.T) {
 		})
 	}
 }
+
+func TestExpiringCertificateKeepsTheExitCode(t *testing.T) {
+	got, failed := runDiagnosis(t, (*diagnosis).leader, map[string]string{
+		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+		"/v1/operator/autopilot/health": `{"Healthy": true, "FailureTolerance": 1}`,
+		"/v1/agent/problems":            `[{"Code": "certificate_expiring", "Error": "the CA is valid until tomorrow", "Persistent": true}]`,
+	})
+	if failed || !strings.Contains(got, "the CA is valid until tomorrow") {
+		t.Errorf("failed = %v with:\n%s", failed, got)
+	}
+}

@@ -28,6 +28,7 @@ func NewStatus(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		rows, err := cl.awaitCertificates(ctx, *wait)
 		c.Columns(rows)
+		cl.warnExpiring(c)
 		if rows == nil {
 			return err
 		}
@@ -40,6 +41,23 @@ func NewStatus(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("%w", errors.Join(err, errors.New(strings.Join(report.faults, "\n"))))
 		}
 		return err
+	}
+}
+
+// warnExpiring warns when the agents report certificate_expiring. It skips unreadable files, which awaitCertificates reports.
+func (cl *cluster) warnExpiring(c *cli.Console) {
+	files := []string{cl.path("cli", "cli.pem")}
+	for _, a := range cl.agents {
+		files = append(files, cl.path(a.dir, "cert.pem"))
+	}
+	for _, file := range files {
+		if cert, err := readCertificate(file); err == nil && time.Until(cert.NotAfter) < cert.NotAfter.Sub(cert.NotBefore)/5 {
+			c.Warnf("Warning: %s is valid only until %s. Run lictor init renew, and copy the files to the hosts\n", file, cert.NotAfter.Format(time.DateOnly))
+			break // that renews all of them
+		}
+	}
+	if ca, err := readCertificate(cl.path("cli", "ca.pem")); err == nil && time.Until(ca.NotAfter) < 30*day { // the first is the current CA
+		c.Warnf("Warning: the CA is valid only until %s. Replace it with lictor init rotate-ca\n", ca.NotAfter.Format(time.DateOnly))
 	}
 }
 

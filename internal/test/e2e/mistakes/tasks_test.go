@@ -27,6 +27,17 @@ func certificateRows() []row {
 		},
 		code: problem.CertificateInvalid, cause: `server\.dc1\.consul`, log: `not valid for a server`, command: "troubleshoot leader",
 	}, {
+		name: "mesh root expires soon",
+		stage: func(s *site) (*host, func()) {
+			h := s.server(1, object{"connect": object{"enabled": true, "ca_config": object{"root_cert_ttl": "480h", "intermediate_cert_ttl": "240h"}}})
+			return h, func() {
+				file := filepath.Join(s.dir, "ca.json")
+				proccluster.Must(s.t, os.WriteFile(file, []byte(`{"Provider": "consul", "Config": {"PrivateKeyType": "ec", "PrivateKeyBits": 384}}`), 0o600))
+				h.lictor("connect ca set-config -config-file=" + file)
+			}
+		},
+		code: problem.CertificateExpiring, cause: `mesh root is valid until`, log: `mesh root expires soon`, command: "troubleshoot leader",
+	}, {
 		name: "certificate is replaced without its key",
 		stage: func(s *site) (*host, func()) {
 			used, next := s.certificate("ca", "server"), s.certificate("ca", "server")
