@@ -224,7 +224,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The mesh root CA of {{ $labels.dc }} expires within 30 days"
-          description: Rotate it with lictor connect ca set-config.
+          description: >-
+            Run lictor connect ca set-config in the primary datacenter, with another key type or root. Other changes rotate nothing.
+            This also works after the root has expired. See docs/mesh/ca.md#root-rotation
       # An intermediate is renewed at half of its lifetime. One that ends with its root cannot be extended.
       - alert: LictorIntermediateCAExpiring
         expr: >-

@@ -496,7 +496,9 @@ tests:
           - exp_labels: {severity: warning, dc: bad}
             exp_annotations:
               summary: The mesh root CA of bad expires within 30 days
-              description: Rotate it with lictor connect ca set-config.
+              description: >-
+                Run lictor connect ca set-config in the primary datacenter, with another key type or root. Other changes rotate nothing.
+                This also works after the root has expired. See docs/mesh/ca.md#root-rotation
   - name: IntermediateCAExpiring
     interval: 1m
     input_series:
