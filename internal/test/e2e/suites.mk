@@ -45,8 +45,10 @@ e2e-grpcxds: build ## run random intentions and discovery chains through grpc-go
 	$(E2E) -parallel 4 ./internal/test/e2e/grpcxds $(if $(SEEDS),-timeout 0 -seeds $(SEEDS))
 e2e-guides: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, envoy, ip, jq, python3 and zsh
 	$(E2E) -parallel 4 -run 'Shell|(Pages|Demonstrations)/($(or $(value RUN),.))' ./internal/test/e2e/guides
+e2e-helm-calendar: skewable-k8s ## let the Helm chart's certificates and CA expire, on a real control plane; needs what kubernetes needs
+	$(E2E) -timeout 20m -run TestCalendar ./internal/test/e2e/kubernetes
 e2e-kubernetes: build build-k8s $(call released,$(K8S_RELEASES)) $(RELEASED_K8S) $(RELEASED_CHARTS) ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/e2e/kubernetes
-	$(E2E) -parallel 8 -timeout $(if $(KEEP),0,20m) ./internal/test/e2e/kubernetes $(if $(KEEP),-keep)
+	$(E2E) -parallel 8 -timeout $(if $(KEEP),0,20m) -skip TestCalendar ./internal/test/e2e/kubernetes $(if $(KEEP),-keep)
 e2e-loadbalancer: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
 	$(E2E) -exec 'unshare --map-root-user --net' ./internal/test/e2e/loadbalancer
 e2e-mesh: build $(call released,$(call releases_from,0.3.0)) ## send real traffic through built-in proxies; takes RUN=REGEXP and SEED=N; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets

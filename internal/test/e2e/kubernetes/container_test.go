@@ -71,6 +71,9 @@ func (p *process) run(ctx context.Context, setState func(containerState)) error 
 			p.shutDown(running, cmd.Process, deleted.grace)
 		}
 	}()
+	if p.worker.clockFile != "" {
+		go p.worker.updateSecretFiles(running)
+	}
 	if err := p.runProbes(running, setState); err != nil {
 		p.worker.logf("killing the container: %v", err)
 		_ = cmd.Process.Kill()

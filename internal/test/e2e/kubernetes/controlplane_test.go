@@ -7,14 +7,19 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
+
+	"lictor/internal/foundation/pki"
 )
 
 // The node lifecycle controller is left out: it would evict the pods of nodes that send no heartbeats.
@@ -98,14 +103,37 @@ func (c *cluster) writeFiles(token string) error {
 	if err != nil {
 		return err
 	}
+	cert, certKey, err := newAPICertificate()
+	if err != nil {
+		return err
+	}
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600) }
 	return errors.Join(
 		os.Mkdir(filepath.Join(c.dir, "logs"), 0o755),
 		write("signing.key", string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}))),
+		write("apiserver.crt", cert),
+		write("apiserver.key", certKey),
 		write("tokens.csv", token+",admin,admin,system:masters\n"),
 		write("kubeconfig", fmt.Sprintf(kubeconfigFormat, apiURL, token)),
 		write("Corefile", corefile),
 	)
+}
+
+// newAPICertificate returns a self-signed certificate that pods with a moved clock accept. The API server's own would last a year.
+func newAPICertificate() (certPEM, keyPEM string, err error) {
+	key, keyPEM, err := pki.NewPKCS8Key()
+	if err != nil {
+		return "", "", err
+	}
+	template := &x509.Certificate{
+		Subject:   pkix.Name{CommonName: "kube-apiserver"},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(30, 0, 0),
+		IsCA: true, BasicConstraintsValid: true,
+		KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
+		IPAddresses: []net.IP{net.ParseIP(hostIP)},
+	}
+	certPEM, err = pki.Sign(template, template, key.Public(), key)
+	return certPEM, keyPEM, err
 }
 
 func (c *cluster) startAPIServer() (err error) {

@@ -5,6 +5,8 @@ package kubernetes
 import (
 	"fmt"
 	"regexp"
+
+	"lictor/internal/test/kit/movedclock"
 )
 
 var variableReference = regexp.MustCompile(`\$\(\w+\)`)
@@ -25,6 +27,9 @@ func (w *podWorker) environment(c container) (map[string]string, error) {
 		"HOSTNAME":                w.hostname(),
 		"KUBERNETES_SERVICE_HOST": hostIP,
 		"KUBERNETES_SERVICE_PORT": apiPort,
+	}
+	if w.clockFile != "" {
+		env[movedclock.Variable] = clockPath
 	}
 	for _, v := range c.Env {
 		value, err := w.variable(v, env)

@@ -18,6 +18,9 @@ const (
 	imageUser  = 65532
 )
 
+// clockPath is where a container finds its pod's clock file.
+const clockPath = "/clock"
+
 var (
 	imageBinary = regexp.MustCompile(`COPY --from=build /src/(bin/lictor|bin/lictor-k8s) (/\S+)`)
 	imageLink   = regexp.MustCompile(`ln -s (/\S+) (/\S+)`)
@@ -44,8 +47,13 @@ func (w *podWorker) createRoot(c container) (string, error) {
 	mount := func(source, target string) {
 		errs = append(errs, w.sandbox.do(func() error { return bindMount(source, root+target) }))
 	}
+	suffix := imageSuffix(c.Image)
+	if w.clockFile != "" {
+		suffix = "-skewable"
+		mount(w.clockFile, clockPath)
+	}
 	for _, binary := range imageBinary.FindAllStringSubmatch(string(dockerfile), -1) {
-		mount(filepath.Join(repository, binary[1]+imageSuffix(c.Image)), binary[2])
+		mount(filepath.Join(repository, binary[1]+suffix), binary[2])
 	}
 	for _, path := range []string{"/proc", "/dev/null", "/dev/urandom"} {
 		mount(path, path)

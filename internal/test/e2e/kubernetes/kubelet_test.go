@@ -19,10 +19,11 @@ type kubelet struct {
 	mu      sync.Mutex            // guards the maps
 	workers map[string]*podWorker // by UID
 	down    map[string]bool       // by the pod's API path
+	clocks  map[string]string     // clock files by namespace
 }
 
 func startKubelet(api *apiClient, dir string) *kubelet {
-	k := &kubelet{api: api, dir: dir, workers: map[string]*podWorker{}, down: map[string]bool{}}
+	k := &kubelet{api: api, dir: dir, workers: map[string]*podWorker{}, down: map[string]bool{}, clocks: map[string]string{}}
 	go func() {
 		for ; ; time.Sleep(pollInterval) {
 			// Pods keep running while the API server is down.
@@ -65,12 +66,13 @@ func (k *kubelet) startWorker(p pod) *podWorker {
 		log.Fatal(err)
 	}
 	w := &podWorker{
-		api:    k.api,
-		pod:    p,
-		id:     len(k.workers),
-		dir:    filepath.Join(k.dir, "pods", p.Metadata.UID),
-		output: output,
-		isDown: func() bool { return k.isDown(p) },
+		api:       k.api,
+		pod:       p,
+		id:        len(k.workers),
+		dir:       filepath.Join(k.dir, "pods", p.Metadata.UID),
+		output:    output,
+		clockFile: k.clocks[p.Metadata.Namespace],
+		isDown:    func() bool { return k.isDown(p) },
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	w.terminate = func(grace time.Duration) { cancel(deletion{grace}) }
@@ -89,6 +91,13 @@ func (k *kubelet) isDown(p pod) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.down[p.path()]
+}
+
+// setClock makes the later pods of a namespace run the skewable binaries, with a clock file of package movedclock.
+func (k *kubelet) setClock(namespace, file string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.clocks[namespace] = file
 }
 
 func seconds(n int) time.Duration { return time.Duration(n) * time.Second }

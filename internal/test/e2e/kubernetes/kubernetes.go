@@ -4,6 +4,7 @@
 //
 // There is no container runtime. A stand-in for the kubelet runs bin/lictor and bin/lictor-k8s in a chroot, with the pod's
 // network namespace, user, environment, volumes, probes, preStop hook and grace period. It leaves pods of other images to the test.
+// For `make e2e SUITE=helm-calendar`, it runs binaries whose clocks move, and updates the volumes of Secrets.
 // A stand-in for kube-proxy forwards TCP connections from cluster IPs to ready endpoints.
 // All processes, addresses and files are in PID, network and mount namespaces that end with the test.
 //

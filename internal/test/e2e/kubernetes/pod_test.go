@@ -23,6 +23,7 @@ type podWorker struct {
 	id        int
 	dir       string
 	output    *os.File
+	clockFile string // empty for the real clock
 	isDown    func() bool
 	terminate func(grace time.Duration)
 

@@ -3,19 +3,22 @@
 package kubernetes
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // files holds the contents of a volume by relative path.
 type files = map[string][]byte
 
-// createVolumes returns the directory of each volume. Unlike the kubelet, it does not update the files later.
+// createVolumes returns the directory of each volume. Only updateSecretFiles changes the files later.
 func (w *podWorker) createVolumes() (map[string]string, error) {
 	dirs := map[string]string{}
 	for _, v := range w.pod.Spec.Volumes {
@@ -81,6 +84,45 @@ func (w *podWorker) project(dir string, mode uint32, sources ...projection) erro
 		errs = append(errs, writeFile(filepath.Join(dir, path), data, os.FileMode(mode)))
 	}
 	return errors.Join(errs...)
+}
+
+// updateSecretFiles copies changes of Secrets to the pod's volumes until ctx ends, as the kubelet does. It adds and removes no file.
+func (w *podWorker) updateSecretFiles(ctx context.Context) {
+	for ; ctx.Err() == nil; sleep(ctx, time.Second) {
+		for _, v := range w.pod.Spec.Volumes {
+			sources := []projection{{Secret: v.Secret}}
+			if v.Projected != nil {
+				sources = v.Projected.Sources
+			}
+			for _, source := range sources {
+				if source.Secret == nil {
+					continue
+				}
+				contents, err := w.readProjection(source)
+				for path, data := range contents {
+					err = errors.Join(err, replaceFile(filepath.Join(w.volumes[v.Name], path), data))
+				}
+				if err != nil {
+					w.logf("failed to update volume %s: %v", v.Name, err)
+				}
+			}
+		}
+	}
+}
+
+// replaceFile gives a file other contents, and leaves the old ones to a mount with subPath.
+func replaceFile(path string, data []byte) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if old, err := os.ReadFile(path); err != nil || bytes.Equal(old, data) {
+		return err
+	}
+	if err := os.WriteFile(path+".new", data, info.Mode()); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
 }
 
 func (w *podWorker) readProjection(source projection) (files, error) {
