@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -149,7 +150,20 @@ func (c *cluster) serversVote() error {
 	return sameAddrs(voters, up(c.servers))
 }
 
+// hasBackup requires a backup from the last three hours, because the check's status may be from before a jump.
 func (c *cluster) hasBackup() error {
+	var newest time.Time
+	for _, h := range c.servers {
+		files, _ := filepath.Glob(h.path("/var/backups/lictor/*.snap")) // the pattern is valid
+		for _, file := range files {
+			if at, err := time.Parse("-20060102T150405.000Z.snap", file[strings.LastIndex(file, "-"):]); err == nil && at.After(newest) {
+				newest = at
+			}
+		}
+	}
+	if c.site.now().Sub(newest) > 3*time.Hour {
+		return fmt.Errorf("the newest is from %s", newest)
+	}
 	var checks []struct{ Node, Status, Output string }
 	err := up(c.hosts())[0].api().Call("GET", "/v1/health/checks/consul-snapshot", nil, &checks)
 	passing := len(checks) > 0
