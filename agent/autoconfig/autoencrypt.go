@@ -76,6 +76,7 @@ func (ac *Client) persistedCert(now time.Time) (*tlsconfig.AutoCert, error) {
 func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.Router) {
 	if cert, err := ac.persistedCert(time.Now()); err == nil {
 		ac.install(cert)
+		ac.schedule = ca.RestoredSchedule(cert.Pair.Leaf.NotBefore, cert.Pair.Leaf.NotAfter)
 		ac.cfg.Log.Info("auto_encrypt: using the persisted certificate until a new one is issued", "not_after", cert.Pair.Leaf.NotAfter.Format(time.RFC3339))
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		ac.cfg.Log.Warn("auto_encrypt: ignoring the persisted certificate", "error", err)
@@ -83,8 +84,7 @@ func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.R
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff, Jitter: true}
 	for ctx.Err() == nil {
 		changed := route.Servers.Changed()
-		granted, err := ac.requestCert(ctx, pool, route)
-		if err != nil {
+		if err := ac.requestCert(ctx, pool, route); err != nil {
 			if !errors.Is(err, router.ErrNoServers) && ctx.Err() == nil {
 				ac.report("auto_encrypt", err)
 				ac.cfg.Log.Warn("auto_encrypt: certificate request failed", "error", err, problem.Attribute, string(problem.CredentialRequestFailed))
@@ -94,30 +94,15 @@ func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.R
 		}
 		ac.report("auto_encrypt", nil)
 		backoff.Reset()
-		ac.install(granted)
-		leaf := granted.Pair.Leaf
-		ac.cfg.Log.Info("auto_encrypt: received certificate", "id", leaf.URIs[0].String(), "not_after", leaf.NotAfter.Format(time.RFC3339))
-		ac.awaitRenewal(ctx, renewalDelay(leaf, leaf.NotBefore))
+		ac.awaitRenewal(ctx)
 	}
 }
 
-// renewalDelay returns the time until a random point between half and two thirds of the certificate's lifetime, which spreads
-// out renewals. A certificate that is not yet valid has an unknown age and is renewed promptly. For a new certificate, pass
-// NotBefore as now to be independent of clock skew.
-func renewalDelay(leaf *x509.Certificate, now time.Time) time.Duration {
-	if now.Before(leaf.NotBefore) {
-		return minBackoff
-	}
-	life := max(leaf.NotAfter.Sub(leaf.NotBefore), minBackoff)
-	at := leaf.NotBefore.Add(ca.RenewAfter(life))
-	return max(at.Sub(now), minBackoff)
-}
-
-// requestCert requests a certificate and persists it.
-func (ac *Client) requestCert(ctx context.Context, pool *rpc.Pool, route *router.Router) (*tlsconfig.AutoCert, error) {
+// requestCert requests a certificate. It persists and installs it, unless the current one is better.
+func (ac *Client) requestCert(ctx context.Context, pool *rpc.Pool, route *router.Router) error {
 	t, ok := route.Servers.Best()
 	if !ok {
-		return nil, router.ErrNoServers
+		return router.ErrNoServers
 	}
 	resp, err := ac.obtain(func(csr string) (*response, error) {
 		args, err := rpc.Append(nil, &ca.SignRequest{Node: ac.cfg.NodeName, CSR: csr})
@@ -138,12 +123,19 @@ func (ac *Client) requestCert(ctx context.Context, pool *rpc.Pool, route *router
 		return &response{Cert: signed.Cert, Roots: signed.Roots}, nil
 	})
 	if err != nil {
-		return nil, err
+		return err
+	}
+	granted, err := resp.granted()
+	if err != nil || !ac.adopt(granted) {
+		return err
 	}
 	if err := ac.persist(resp); err != nil {
 		ac.cfg.Log.Warn("auto_encrypt: failed to persist the certificate", "error", err)
 	}
-	return resp.granted()
+	ac.install(granted)
+	leaf := granted.Pair.Leaf
+	ac.cfg.Log.Info("auto_encrypt: received certificate", "id", leaf.URIs[0].String(), "not_after", leaf.NotAfter.Format(time.RFC3339))
+	return nil
 }
 
 // callSign calls ca.SignMethod in the server's protocol.

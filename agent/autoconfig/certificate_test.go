@@ -62,7 +62,7 @@ func (c *copyingCA) sign(text string) (*response, error) {
 
 func testClient(dir string) *Client {
 	return NewClient(ClientConfig{NodeName: "n1", Datacenter: "dc1", Domain: "consul.", DataDir: dir, Keyring: &atrest.Keyring{},
-		Log: slog.New(slog.DiscardHandler)})
+		Log: slog.New(slog.DiscardHandler), AgentToken: func() string { return "agent" }, Timeout: time.Minute})
 }
 
 func TestNameConstraints(t *testing.T) {

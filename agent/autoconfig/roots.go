@@ -61,19 +61,36 @@ func (ac *Client) install(cert *tlsconfig.AutoCert) {
 	}
 }
 
-// awaitRenewal waits for delay, or until a root is removed. It returns false if ctx is done.
-func (ac *Client) awaitRenewal(ctx context.Context, delay time.Duration) bool {
-	timer := time.NewTimer(delay)
-	defer timer.Stop()
+// adopt reports whether a new certificate should replace the current one, and schedules the next renewal.
+func (ac *Client) adopt(next *tlsconfig.AutoCert) bool {
+	if ac.lostRoot(next.Roots) {
+		ac.schedule = ca.Schedule{} // any certificate is better
+	}
+	err := ac.schedule.Accept(next.Pair.Leaf.NotBefore, next.Pair.Leaf.NotAfter)
+	if err != nil {
+		ac.cfg.Log.Warn("keeping the agent's current certificate", "error", err)
+	}
+	return err == nil
+}
+
+// lostRoot reports whether a root that came with the current certificate is not among roots.
+func (ac *Client) lostRoot(roots []*x509.Certificate) bool {
+	current := ac.cfg.Certs.AutoCert()
+	return current != nil && slices.ContainsFunc(current.Roots, func(root *x509.Certificate) bool { return !slices.ContainsFunc(roots, root.Equal) })
+}
+
+// awaitRenewal waits until renewal is due or a root is removed. It returns false if ctx is done.
+func (ac *Client) awaitRenewal(ctx context.Context) bool {
 	for {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-timer.C:
-			return true
+		case <-time.After(max(ac.schedule.NextCheck(), minBackoff)):
+			if ac.schedule.Until() <= 0 {
+				return true
+			}
 		case roots := <-ac.roots:
-			removed := func(root *x509.Certificate) bool { return !slices.ContainsFunc(roots, root.Equal) }
-			if slices.ContainsFunc(ac.cfg.Certs.AutoCert().Roots, removed) {
+			if ac.lostRoot(roots) {
 				ac.cfg.Log.Info("renewing the agent's certificate: a CA root was removed")
 				return true
 			}

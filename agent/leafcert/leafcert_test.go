@@ -28,6 +28,8 @@ type fakeServers struct {
 	*ca.Signer
 	calls atomic.Int64
 	fail  atomic.Pointer[error] // if set, returned by every call
+	ahead atomic.Int64          // the offset of the dates that it reports
+	terms atomic.Int64          // counts the reads of the terms
 }
 
 func (s *fakeServers) Call(ctx context.Context, _ rpc.Header, _ string, args, reply any) error {
@@ -36,6 +38,9 @@ func (s *fakeServers) Call(ctx context.Context, _ rpc.Header, _ string, args, re
 		return *err
 	}
 	l, err := s.SignLeaf(ctx, acl.AllowAll(), args.(*ca.LeafRequest))
+	if d := time.Duration(s.ahead.Load()); err == nil {
+		l.ValidAfter, l.ValidBefore = l.ValidAfter.Add(d), l.ValidBefore.Add(d)
+	}
 	*reply.(**ca.Leaf) = l
 	return err
 }
@@ -51,6 +56,7 @@ func newCache(t *testing.T) (*Cache, *fakeServers) {
 	}
 	s := &fakeServers{Signer: ca.NewSigner(&ca.Service{Log: log, Enabled: true}, true, "dc1")}
 	views := view.New(view.Config{Log: log, Datacenter: "dc1", Resolve: func(_ context.Context, token string) (acl.Authorizer, error) {
+		s.terms.Add(1)
 		if token == "unauthorized" {
 			return acl.DenyAll(), nil
 		}
@@ -206,6 +212,54 @@ func TestRemovedRoot(t *testing.T) {
 		s.fail.Store(nil)
 		if next := k.mustLeaf(t, "web", 0); next.Root == first.Root {
 			t.Error("got the certificate under the removed root")
+		}
+	})
+}
+
+// A blocking query replaces a certificate that is not valid yet, has expired, or expires while the query waits.
+func TestMisdatedCertificateIsReplaced(t *testing.T) {
+	for _, ahead := range []time.Duration{9 * time.Hour, -120 * time.Hour, -72*time.Hour + 10*time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			k, s := newCache(t)
+			s.ahead.Store(int64(ahead))
+			first, begin := k.mustLeaf(t, "web", 0), time.Now()
+			s.ahead.Store(0)
+			if next := k.mustLeaf(t, "web", first.ModifyIndex); next == first || time.Since(begin) > 2*time.Minute {
+				t.Errorf("with an offset of %s, after %s, the certificate ends at %s", ahead, time.Since(begin), next.ValidBefore)
+			}
+		})
+	}
+}
+
+func TestValidCertificateOutranksMisdatedOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k, s := newCache(t)
+		first := k.mustLeaf(t, "web", 0)
+		s.ahead.Store(int64(9 * time.Hour))
+		time.Sleep(50 * time.Hour)
+		for end := time.Now().Add(time.Hour); time.Now().Before(end); {
+			if k.mustLeaf(t, "web", first.ModifyIndex) != first {
+				t.Fatal("the valid certificate was replaced")
+			}
+		}
+		if n := s.calls.Load(); n < 8 || n > 20 {
+			t.Errorf("%d signing requests in an hour", n)
+		}
+		s.ahead.Store(0)
+		if time.Sleep(10 * time.Minute); k.mustLeaf(t, "web", 0) == first {
+			t.Error("the certificate was not renewed after the correction")
+		}
+	})
+}
+
+// On a client agent, each read would be an RPC.
+func TestWatchingTheClockReadsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k, s := newCache(t)
+		first := k.mustLeaf(t, "web", 0)
+		before := s.terms.Load()
+		if k.mustLeaf(t, "web", first.ModifyIndex); s.terms.Load()-before > 2 {
+			t.Errorf("a blocking query read the terms %d times", s.terms.Load()-before)
 		}
 	})
 }

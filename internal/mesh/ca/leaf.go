@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
-	"math/rand/v2"
 	"net/url"
 	"time"
 
@@ -60,12 +59,6 @@ type NumberLeaf struct{}
 
 // Apply returns the index.
 func (*NumberLeaf) Apply(tx *state.Tx) (any, error) { return tx.Index(), nil }
-
-// RenewAfter returns the age at which to renew a certificate with this lifetime. It is random, between half and two thirds of the
-// lifetime, so that certificates issued together are not renewed together.
-func RenewAfter(lifetime time.Duration) time.Duration {
-	return lifetime/2 + rand.N(lifetime/6+1)
-}
 
 // NewLeafRequest generates a private key and a CSR with one URI, both in PEM. DNS names require SignCSRMethod.
 func NewLeafRequest(uri string, dnsNames ...string) (csr, key string, err error) {

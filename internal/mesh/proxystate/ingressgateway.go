@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"lictor/catalog"
-	"lictor/internal/foundation/retry"
 	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
@@ -121,17 +120,19 @@ func ServerNames(hosts []string) (names []string) {
 // leafWithNames reads a certificate with the identity of base and DNS SANs. It is renewed when due, and when base gets a new root.
 func (b *builder) leafWithNames(base *ca.Leaf, names []string) result[*ca.Leaf] {
 	key := sourceKey{name: "ingress certificate", datacenter: b.Datacenter, args: fmt.Sprintf("%s %s %q", base.ServiceURI, base.Root, names)}
-	return readWithToken[*ca.Leaf](b, key, func(header rpc.Header) feed { return namedLeafFeed(b.watch.manager.Caller, header, base, names) })
+	return readWithToken[*ca.Leaf](b, key, func(header rpc.Header) feed { return b.watch.manager.namedLeafFeed(header, base, names) })
 }
 
-func namedLeafFeed(caller rpc.Caller, header rpc.Header, base *ca.Leaf, names []string) feed {
+func (m *Manager) namedLeafFeed(header rpc.Header, base *ca.Leaf, names []string) feed {
+	var leaf *ca.Leaf // like schedule, it outlasts a failed run
+	var schedule ca.Schedule
 	return func(ctx context.Context, publish func(any)) error {
 		for {
 			csr, privateKey, err := ca.NewLeafRequest(base.ServiceURI, names...)
 			if err != nil {
 				return rpc.Errorf(rpc.Invalid, "%v", err)
 			}
-			signed, err := ca.SignCSRMethod.Call(ctx, caller, header, &ca.CSRRequest{CSR: csr})
+			signed, err := ca.SignCSRMethod.Call(ctx, m.Caller, header, &ca.CSRRequest{CSR: csr})
 			if err != nil {
 				return err
 			}
@@ -139,8 +140,13 @@ func namedLeafFeed(caller rpc.Caller, header rpc.Header, base *ca.Leaf, names []
 			if err != nil {
 				return fmt.Errorf("parse signed certificate: %w", err)
 			}
-			publish(&ca.Leaf{CertPEM: signed.Chain, PrivateKeyPEM: privateKey, Service: base.Service, ServiceURI: base.ServiceURI})
-			if err := retry.Sleep(ctx, ca.RenewAfter(max(pair.Leaf.NotAfter.Sub(pair.Leaf.NotBefore), maxBackoff))); err != nil {
+			if err := schedule.Accept(pair.Leaf.NotBefore, pair.Leaf.NotAfter); err != nil {
+				m.Log.Warn("keeping the gateway's current certificate", "id", base.ServiceURI, "error", err)
+			} else {
+				leaf = &ca.Leaf{CertPEM: signed.Chain, PrivateKeyPEM: privateKey, Service: base.Service, ServiceURI: base.ServiceURI}
+			}
+			publish(leaf)
+			if err := schedule.Wait(ctx); err != nil {
 				return err
 			}
 		}

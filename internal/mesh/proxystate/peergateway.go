@@ -135,7 +135,7 @@ func (b *builder) gatewayLeaf() bool {
 	if b.Leaf == nil && b.stream.Allow(acl.Mesh, "", acl.Write) {
 		base := &ca.Leaf{ServiceURI: ca.MeshGatewayID(b.Roots.TrustDomain, b.Datacenter).String()}
 		key := sourceKey{name: leafSource, datacenter: b.Datacenter, args: [2]string{base.ServiceURI, b.Roots.ActiveRootID}}
-		r := readWithToken[*ca.Leaf](b, key, func(header rpc.Header) feed { return namedLeafFeed(b.watch.manager.Caller, header, base, nil) })
+		r := readWithToken[*ca.Leaf](b, key, func(header rpc.Header) feed { return b.watch.manager.namedLeafFeed(header, base, nil) })
 		if r.ok || denied(r.err) {
 			b.watch.gatewayLeaf = r.value
 		}
