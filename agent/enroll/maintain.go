@@ -104,12 +104,14 @@ func sameKeyring(a, b []string) bool {
 // signIfDue lets a server renew its own certificate, so that servers can elect a leader after an outage of any length, or
 // after their clocks were set back.
 func (r *Renewer) signIfDue() {
+	const failure = "failed to sign this server's certificate"
 	saved := r.host.state.Load()
 	if saved.Authority == nil || saved.Host == nil || (time.Now().Before(saved.SignAt) && !r.notValidYet()) {
+		r.report(failure, nil) // the clock may have been corrected, or the leader may have signed
 		return
 	}
 	next, err := saved.selfSigned()
-	if r.report("failed to sign this server's certificate", err) {
+	if r.report(failure, err) {
 		return
 	}
 	r.host.state.Store(next)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lictor/gossip"
+	"lictor/internal/enrollment"
 	"lictor/internal/foundation/problem"
 	"lictor/internal/rpc"
 )
@@ -53,6 +54,25 @@ func TestRenewerReportsProblems(t *testing.T) {
 		}
 		if got != step.want {
 			t.Errorf("step %d: got %q, want %q", i, got, step.want)
+		}
+	}
+}
+
+// A server cannot sign while its clock is before the CA's start. After the correction, it no longer needs to.
+func TestFailureToSignEndsWithTheNeed(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	tracker := problem.NewTracker(log, problem.Kinds())
+	defer tracker.Stop()
+	r := &Renewer{cfg: RenewerConfig{Log: log, Problems: tracker}, host: new(Host), problems: map[string]bool{}}
+	r.host.state.Store(&record{Authority: []byte("unusable"), Host: new(enrollment.Host), SignAt: time.Now().Add(time.Hour)})
+	for _, step := range []struct {
+		validIn time.Duration
+		fails   bool
+	}{{time.Hour, true}, {-time.Hour, false}} {
+		r.notBefore.Store(new(time.Now().Add(step.validIn)))
+		r.signIfDue()
+		if got := tracker.LastError(problem.CredentialUpdateFailed); (got != "") != step.fails {
+			t.Errorf("with a certificate that is valid in %s, the problem is %q", step.validIn, got)
 		}
 	}
 }
