@@ -72,6 +72,8 @@ const (
 	reconcileEvery = time.Minute
 	// disputeInterval is how often a member that gossip wrongly reports as failed is pinged again.
 	disputeInterval = time.Second
+	// maxBatchDelay limits the wait after a pass, which seems to have taken very long if the server was paused during it.
+	maxBatchDelay = 10 * time.Second
 )
 
 // run reconciles changed members immediately and all members every minute. Events only identify members, because they may
@@ -92,7 +94,7 @@ func (rc *reconciler) run(ctx context.Context) {
 			start := time.Now()
 			names, lost := rc.drainEvents(e)
 			rc.reconcile(ctx, names, lost)
-			_ = retry.Sleep(ctx, time.Since(start)) // batch events: a pass over thousands of members is slow
+			_ = retry.Sleep(ctx, min(time.Since(start), maxBatchDelay)) // batch events: a pass over thousands of members is slow
 		case <-tick.C:
 			rc.reconcile(ctx, nil, true)
 		case <-ctx.Done():
