@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"maps"
+	"net"
 	"strings"
 	"testing"
 
@@ -31,7 +32,8 @@ type Options struct {
 	Target, ID, Node, Token string
 	EnvoyMinor              uint32 // if set, the client reports itself as this Envoy series
 	TLS                     *tls.Config
-	Listeners               map[string]string // held from an earlier stream, by name; the content is also the version
+	Listeners               map[string]string                                           // held from an earlier stream, by name; the content is also the version
+	Dial                    func(ctx context.Context, address string) (net.Conn, error) // optional
 }
 
 // A Client is one stream on its own connection. It is not safe for concurrent use.
@@ -47,7 +49,7 @@ func Dial(ctx context.Context, t testing.TB, o Options) *Client {
 	if o.TLS != nil {
 		creds = credentials.NewTLS(o.TLS)
 	}
-	conn, err := grpc.NewClient(o.Target, grpc.WithTransportCredentials(creds), grpc.WithNoProxy())
+	conn, err := grpc.NewClient(o.Target, grpc.WithTransportCredentials(creds), grpc.WithNoProxy(), grpc.WithContextDialer(o.Dial))
 	if err != nil {
 		t.Fatal(err)
 	}
