@@ -21,8 +21,9 @@ import (
 type mixedCluster struct {
 	*cluster
 	issuer                            *issuer
-	enrolled, autoEncrypt, autoConfig *host // the client agents
-	gateways                          int   // how many are registered
+	enrolled, autoEncrypt, autoConfig *host       // the client agents
+	gateways                          int         // how many are registered
+	certificates                      []condition // the part of the checks that reads certificates
 
 	// Checks require that the certificates from enrollment and from the mesh CA stay valid for this long.
 	enrolledMargin, meshMargin time.Duration
@@ -63,7 +64,7 @@ func (s *site) startMixed(servers int, jwtLifetime time.Duration) *mixedCluster 
 	return c
 }
 
-func (c *cluster) requireValid(holder string, margin *time.Duration, read func() (*x509.Certificate, error)) {
+func (c *mixedCluster) requireValid(holder string, margin *time.Duration, read func() (*x509.Certificate, error)) {
 	c.require(holder+" has a valid certificate", func() error {
 		cert, err := read()
 		if err != nil {
@@ -71,6 +72,17 @@ func (c *cluster) requireValid(holder string, margin *time.Duration, read func()
 		}
 		return c.site.valid(cert.NotBefore, cert.NotAfter.Add(-*margin))
 	})
+	c.certificates = append(c.certificates, c.checks[len(c.checks)-1])
+}
+
+// certificatesAreValid returns an error for the first certificate of an agent, sidecar or gateway that is not.
+func (c *mixedCluster) certificatesAreValid() error {
+	for _, cond := range c.certificates {
+		if err := cond.test(); err != nil {
+			return fmt.Errorf("%s: %w", cond.description, err)
+		}
+	}
+	return nil
 }
 
 // valid returns an error unless the site's true time is between two dates.

@@ -32,11 +32,13 @@ func TestRenewalInTime(t *testing.T) {
 	}
 }
 
-// TestSuspend requires that each kind of client agent, with its proxies and gateways, works within two minutes after a suspend.
+// TestSuspend requires that each kind of client agent, with its proxies and gateways, has valid certificates within two minutes after a
+// suspend. The services of a node that was reaped return only with its next anti-entropy sync, which can take two minutes too.
 func TestSuspend(t *testing.T) {
 	s := newSite(t, 0)
 	c := s.startMixed(1, year)
 	s.suspend(4*day, c.clients...)
+	s.eventually("all certificates are valid", c.certificatesAreValid)
 	s.check("after a suspend of four days")
 
 	c.meshMargin = day
