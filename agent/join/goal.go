@@ -89,7 +89,9 @@ type WANGoal struct {
 	// HasReplicas reports whether replication from a datacenter could delete local data.
 	HasReplicas func(source string) bool
 	// known has the identities of each datacenter when it was last alive. An entry ends when its members are reaped.
-	known     map[string][]string
+	known map[string][]string
+	// sources has the same for each replication source, also after its failed members are reaped.
+	sources   map[string][]string
 	federated federatedDatacenters
 }
 
@@ -110,11 +112,17 @@ func (g *WANGoal) Unmet() string {
 	live := ClusterIdentities(members)
 	g.federated.update(members, g.Config().Node.Datacenter, g.Pool.HasLeft)
 	var missing []string
+	sources := map[string][]string{}
 	for _, dc := range ReplicationSources(g.Config()) {
-		if live[dc] == nil {
-			missing = append(missing, dc)
+		if sources[dc] = live[dc]; live[dc] != nil {
+			continue
+		}
+		missing = append(missing, dc)
+		if _, federated := g.federated.servers[dc]; federated {
+			sources[dc] = g.sources[dc]
 		}
 	}
+	g.sources = sources
 	previous := g.known
 	g.known = maps.Clone(live)
 	for _, m := range members {
@@ -143,7 +151,7 @@ func (g *WANGoal) check(remote []gossip.Member) error {
 		local = append(local, gossip.Member{Meta: gossip.Tags{Datacenter: name[strings.LastIndexByte(name, '.')+1:]}})
 	}
 	for source, identities := range there {
-		if here[source] != nil || slices.ContainsFunc(identities, func(id string) bool { return slices.Contains(g.known[source], id) }) {
+		if here[source] != nil || g.recognizes(source, identities) {
 			continue
 		}
 		if there[own] == nil && slices.Contains(ReplicationSources(g.Config()), source) && (g.known[source] != nil || g.HasReplicas(source)) {
@@ -158,13 +166,18 @@ func (g *WANGoal) check(remote []gossip.Member) error {
 	for source := range here {
 		for _, m := range remote {
 			dc := m.Meta.Datacenter
-			federated := here[dc] != nil || there[source] != nil || (source == own && g.known[dc] != nil)
+			federated := here[dc] != nil || there[source] != nil || (source == own && (g.known[dc] != nil || g.recognizes(dc, there[dc])))
 			if !federated && m.Meta.Sources.MayInclude(source) {
 				return unconfirmedSource(source, dc)
 			}
 		}
 	}
 	return g.federated.check(there, append(ReplicationSources(g.Config()), own))
+}
+
+// recognizes reports whether a datacenter is still the cluster that this server last saw alive.
+func (g *WANGoal) recognizes(dc string, identities []string) bool {
+	return slices.ContainsFunc(identities, func(id string) bool { return slices.Contains(g.known[dc], id) || slices.Contains(g.sources[dc], id) })
 }
 
 func unconfirmedSource(source, replica string) error {
