@@ -173,9 +173,12 @@ func (c *cluster) hasBackup() error {
 	return cmp.Or(err, expect(passing, "the checks are %+v", checks))
 }
 
+// hasNoProblem ignores the handshakes that check itself has failed while it waited, which the agent lists for five more minutes.
 func (h *host) hasNoProblem(allowed []problem.Code) error {
 	problems, err := h.problems()
-	problems = slices.DeleteFunc(problems, func(p problem.Problem) bool { return !p.Persistent || slices.Contains(allowed, p.Code) })
+	problems = slices.DeleteFunc(problems, func(p problem.Problem) bool {
+		return !p.Persistent || slices.Contains(allowed, p.Code) || (p.Code == problem.HTTPSRefused && p.Subject == "127.0.0.1")
+	})
 	return cmp.Or(err, expect(len(problems) == 0, "it lists %+v", problems))
 }
 
