@@ -173,11 +173,12 @@ func (c *cluster) hasBackup() error {
 	return cmp.Or(err, expect(passing, "the checks are %+v", checks))
 }
 
-// hasNoProblem ignores the handshakes that check itself has failed while it waited, which the agent lists for five more minutes.
+// hasNoProblem ignores refusals that have stopped. A listener learns of no recovery, so the agent lists them for five more minutes.
 func (h *host) hasNoProblem(allowed []problem.Code) error {
 	problems, err := h.problems()
 	problems = slices.DeleteFunc(problems, func(p problem.Problem) bool {
-		return !p.Persistent || slices.Contains(allowed, p.Code) || (p.Code == problem.HTTPSRefused && p.Subject == "127.0.0.1")
+		refusal := slices.Contains([]problem.Code{problem.HTTPSRefused, problem.RPCRefused, problem.GRPCRefused}, p.Code)
+		return !p.Persistent || slices.Contains(allowed, p.Code) || (refusal && h.clock.Now().Sub(p.Last).Abs() > 20*time.Second)
 	})
 	return cmp.Or(err, expect(len(problems) == 0, "it lists %+v", problems))
 }
