@@ -14,6 +14,8 @@ type checkType struct {
 	start func(s *Scheduler, e *entry) (err error) // must not block
 	// build replaces start for checks that run at intervals. It has no side effects.
 	build builder
+	// network means that a run only connects to the target.
+	network bool
 }
 
 // A builder creates the prober of a check.
@@ -24,11 +26,11 @@ func checkTypes() []checkType {
 	return []checkType{
 		{name: catalog.TypeTTL, start: startTTL},
 		{name: catalog.TypeAlias, start: startAlias},
-		{name: catalog.TypeHTTP, build: withRSAFallback(newHTTP)},
-		{name: catalog.TypeTCP, build: withRSAFallback(newTCP)},
-		{name: catalog.TypeUDP, build: newUDP},
-		{name: catalog.TypeGRPC, build: withRSAFallback(newGRPC)},
-		{name: catalog.TypeH2PING, build: withRSAFallback(newH2Ping)},
+		{name: catalog.TypeHTTP, build: withRSAFallback(newHTTP), network: true},
+		{name: catalog.TypeTCP, build: withRSAFallback(newTCP), network: true},
+		{name: catalog.TypeUDP, build: newUDP, network: true},
+		{name: catalog.TypeGRPC, build: withRSAFallback(newGRPC), network: true},
+		{name: catalog.TypeH2PING, build: withRSAFallback(newH2Ping), network: true},
 		{name: catalog.TypeScript, build: newScript},
 		{name: catalog.TypeDocker, build: newDocker},
 		{name: catalog.TypeOSService, build: newOSService},

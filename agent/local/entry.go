@@ -57,6 +57,7 @@ type check struct {
 	def          *catalog.CheckDefinition
 	row          *catalog.Check
 	standalone   bool      // not part of its service's definition
+	fromRequest  bool      // an API request added this definition since the agent started
 	moved        bool      // the catalog has it under another service or the node, and it must be removed there first
 	registered   time.Time // when it was last registered
 	hash         []byte    // see definitionHash
