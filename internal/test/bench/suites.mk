@@ -18,7 +18,7 @@ bench-heartbeat: build ## measure the leader with 50,000 cluster registrations a
 	$(GO_TEST) -run '^$$' -tags $(TAGS),e2e -bench . -benchtime 1x ./internal/test/e2e/loadbalancer
 bench-k8s: build build-k8s ## time the first sync of 1,000 Kubernetes Services with 10,000 pods, and measure its memory; Linux only
 	LICTOR='$(abspath $(BIN))' LICTOR_K8S_BINARY='$(abspath bin/lictor-k8s)' $(GO) test -C cmd/lictor-k8s -run '^$$' -bench . -benchtime 1x ./catalogsync
-bench-latency: build ## time writes, locks and registrations with 5 ms per fsync and 1.5 ms per round trip: 30 s; VS=PATH runs a second build beside it; needs Linux 5.19, iproute2 and TUN devices
+bench-latency: build ## time writes, locks, registrations and their first DNS answers with 5 ms per fsync and 1.5 ms per round trip: 30 s; VS=PATH runs a second build beside it; needs Linux 5.19, iproute2 and TUN devices
 	LATENCY_VS='$(if $(VS),$(abspath $(VS)))' $(GO_TEST) -run '^$$' -tags $(TAGS),bench -bench . -benchtime 1x -exec 'unshare --map-root-user --net --mount' ./internal/test/bench/latency
 bench-memory: build ## check the peak memory of deletes, restores, restarts and a follower's catch-up; needs Linux, and 2 GiB of disk space
 	$(GO_TEST) -v -run '^$$' -tags $(TAGS),e2e -bench Memory -benchtime 1x -timeout 30m ./internal/test/e2e/crash

@@ -34,12 +34,12 @@ func TestMain(m *testing.M) {
 
 // A client is the client agent of one build's cluster.
 type client struct {
-	*proccluster.API
+	*proccluster.Agent
 	session struct{ ID string }
 }
 
 func startClient(b *testing.B, binary string) *client {
-	c := &client{API: startCluster(b, binary).Client(0).API}
+	c := &client{Agent: startCluster(b, binary).Client(0)}
 	proccluster.Must(b, c.Call("PUT", "/v1/session/create", nil, &c.session))
 	proccluster.Must(b, c.register("unchanged", 1))
 	return c
@@ -98,13 +98,24 @@ func BenchmarkLatency(b *testing.B) {
 		{"register-unchanged", func(c *client, _ string) error { return c.register("unchanged", 1) }},
 	} {
 		b.Run(row.name, func(b *testing.B) {
-			ms := medians(b, clients, row.name, row.do)
-			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(ms[0], "median-ms")
-			if len(ms) > 1 {
-				b.ReportMetric(ms[1], "other-median-ms")
-				b.ReportMetric(ms[1]/ms[0], "times-faster")
-			}
+			report(b, medians(b, clients, row.name, row.do))
 		})
+	}
+	b.Run("first-dns-answer", func(b *testing.B) {
+		var ms []float64
+		for _, c := range clients {
+			ms = append(ms, c.medianFirstAnswer(b))
+		}
+		report(b, ms)
+	})
+}
+
+// report reports the median of each build.
+func report(b *testing.B, ms []float64) {
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(ms[0], "median-ms")
+	if len(ms) > 1 {
+		b.ReportMetric(ms[1], "other-median-ms")
+		b.ReportMetric(ms[1]/ms[0], "times-faster")
 	}
 }
