@@ -4444,7 +4444,7 @@ paths:
           required: true
           schema: {type: string}
         - allowEmptyValue: true
-          description: Purge every key that starts with the path.
+          description: Purge every key that starts with the path. The value `false` turns it off.
           in: query
           name: recurse
           schema:
@@ -4663,7 +4663,7 @@ paths:
           required: true
           schema: {type: string}
         - allowEmptyValue: true
-          description: Delete every key that starts with the path.
+          description: Delete every key that starts with the path. The value `false` turns it off.
           in: query
           name: recurse
           schema:
