@@ -39,7 +39,15 @@ func ValidateRules(text string) error {
 	return parsePolicy(text).err
 }
 
-// RuleWarnings describes the parts of a policy that are accepted but have no effect.
+// CheckHiddenDeny refuses new rules in which a comment hides a deny because it ends in a carriage return. Such rules are valid once stored.
+func CheckHiddenDeny(text string) error {
+	if hidden, err := hclparse.Hidden([]byte(text)); slices.ContainsFunc(hidden, func(t string) bool { return strings.EqualFold(t, `"deny"`) }) {
+		return new(parsedPolicy).unreadable("a deny rule would be lost: %w", err).err
+	}
+	return nil
+}
+
+// RuleWarnings describes the parts of a policy that are accepted but have no effect, or probably not the intended one.
 func RuleWarnings(text string) []string { return parsePolicy(text).warnings }
 
 // A parsedPolicy is the result of parsing. A stored policy cannot be rejected, so parsing continues after an error and
@@ -62,6 +70,9 @@ func parsePolicy(text string) *parsedPolicy {
 	source := []byte(text)
 	if hclparse.Depth(source) > maxNesting {
 		return p.unreadable("nested more than %d deep", maxNesting)
+	}
+	if _, err := hclparse.Hidden(source); err != nil {
+		p.warn("%v", err)
 	}
 	file, err := hclparse.ParseLenient(source)
 	if err != nil {
@@ -221,6 +232,7 @@ func (p *parsedPolicy) block(kind, name string, body *ast.ObjectList) {
 		}
 	}
 	policy, intentions := fields["policy"], fields["intentions"]
+	p.checkName(kind, name, policy, intentions)
 	level, ok := parseLevel(resource, policy)
 	if !ok {
 		p.reject("Invalid %s policy: %s", kind, formatRule(resource, name, policy, intentions))
@@ -237,6 +249,18 @@ func (p *parsedPolicy) block(kind, name string, body *ast.ObjectList) {
 		p.reject("Invalid %s intentions policy: %s", kind, formatRule(resource, name, policy, intentions))
 	}
 	p.rules = append(p.rules, Rule{Intention, prefix, name, level})
+}
+
+// checkName warns of a name that is written like a pattern or an absolute path.
+func (p *parsedPolicy) checkName(kind, name, policy, intentions string) {
+	switch resource, _ := blockKind(kind); {
+	case kind == "service" && name == "*" && intentions != "" && !strings.Contains(strings.ToLower(policy+intentions), "deny"):
+		// This grants access to the intentions whose destination is "*".
+	case strings.Contains(name, "*"):
+		p.warn("%s matches only a literal *: rules have no wildcards, so use %s_prefix with the text before the *", describePath([]string{kind, name}), resource)
+	case resource == Key && strings.HasPrefix(name, "/"):
+		p.warn("%s matches only keys that start with a slash: remove it unless your keys have one", describePath([]string{kind, name}))
+	}
 }
 
 func keyTexts(keys []*ast.ObjectKey) []string {

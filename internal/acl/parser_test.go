@@ -64,3 +64,27 @@ func TestRulesRestrictNamesInAnyCase(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningsAboutLiteralNames(t *testing.T) {
+	for text, want := range map[string]string{
+		`key_prefix "app/secret/*" { policy = "deny" }`:        "literal *",
+		`{"key": {"*": {"policy": "read"}}}`:                   "literal *",
+		`node_prefix "db-*" { policy = "deny" }`:               "literal *",
+		`agent "*" { policy = "deny" }`:                        "literal *",
+		`service "*" { policy = "write" }`:                     "literal *",
+		`service "*" { policy = "deny" intentions = "read" }`:  "literal *",
+		`service "*" { policy = "read" intentions = "Deny" }`:  "literal *",
+		`service "a*" { policy = "read" intentions = "read" }`: "literal *",
+		`key_prefix "/app/secret/" { policy = "deny" }`:        "start with a slash",
+		`key "/app" { policy = "read" }`:                       "start with a slash",
+		`service "*" { policy = "read" intentions = "write" }`: "",
+		`key_prefix "app/secret/" { policy = "deny" }`:         "",
+		`key_prefix "" { policy = "deny" }`:                    "",
+		`event "/deploy" { policy = "deny" }`:                  "",
+	} {
+		got := strings.Join(RuleWarnings(text), "\n")
+		if err := ValidateRules(text); err != nil || !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
+		}
+	}
+}

@@ -112,11 +112,14 @@ func NewConfigList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-// readEntry reads an entry from a file, or from standard input if its name is -.
-func readEntry(c *cli.Console, file string) (*configentry.Entry, error) {
+// readEntry reads an entry from a file, or from standard input if its name is -. With whole, it refuses a file in which a comment hides text.
+func readEntry(c *cli.Console, file string, whole bool) (*configentry.Entry, error) {
 	text, err := c.ReadText(file)
 	if err != nil {
 		return nil, cli.Failf("Failed to load data: %w", err)
+	}
+	if _, err := hclparse.Hidden([]byte(text)); err != nil && whole {
+		return nil, cli.Failf("Failed to decode config entry input: %w", err)
 	}
 	form := configentry.Form{}
 	if err := hclparse.Decode((*map[string]any)(&form), text); err != nil {
@@ -138,7 +141,7 @@ func NewConfigWrite(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if len(args) != 1 {
 			return cli.Failf("Must provide exactly one positional argument to specify the config entry to write")
 		}
-		e, err := readEntry(c, args[0])
+		e, err := readEntry(c, args[0], true)
 		if err != nil {
 			return err
 		}
@@ -206,7 +209,7 @@ func NewConfigDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			if e.kind != "" || e.name != "" {
 				return cli.Failf("filename can't be used with kind or name")
 			}
-			read, err := readEntry(c, *file)
+			read, err := readEntry(c, *file, false)
 			if err != nil {
 				return err
 			}
