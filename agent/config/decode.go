@@ -22,6 +22,7 @@ type decoder struct {
 	schemas  map[reflect.Type]*schema
 	origins  map[string]Origin // by dotted key
 	problems Problems
+	causes   Problems // warnings that may explain why Load finds the values invalid
 	warnings []string
 
 	deprecated, current []parsedSource // queued sources; deprecated keys are decoded first

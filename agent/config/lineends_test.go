@@ -22,3 +22,12 @@ func TestCarriageReturnAfterCommentWarns(t *testing.T) {
 		}
 	}
 }
+
+func TestInvalidConfigurationNamesCarriageReturn(t *testing.T) {
+	for _, text := range []string{"# agent\rdata_dir = \"data\"\r", "data_dir = \"data\"\racl {\r# on\renabled = true\r}\r"} {
+		_, err := loadText(t, "agent.hcl", text)
+		if err == nil || !strings.Contains(err.Error(), "carriage return") {
+			t.Errorf("%q: got %v, want an error that names the line end", text, err)
+		}
+	}
+}
