@@ -78,10 +78,13 @@ const (
 
 // run reconciles changed members immediately and all members every minute. Events only identify members, because they may
 // predate this server's leadership.
-func (rc *reconciler) run(ctx context.Context) {
+func (rc *reconciler) run(ctx context.Context) { rc.schedulePasses(ctx, rc.reconcile) }
+
+// schedulePasses calls reconcile whenever a pass is due, until ctx is done.
+func (rc *reconciler) schedulePasses(ctx context.Context, reconcile func(ctx context.Context, changed map[string]bool, all bool)) {
 	tick := time.NewTicker(reconcileEvery)
 	defer tick.Stop()
-	rc.reconcile(ctx, nil, true)
+	reconcile(ctx, nil, true)
 	for {
 		var recheck <-chan time.Time
 		if len(rc.disputed) > 0 {
@@ -89,14 +92,14 @@ func (rc *reconciler) run(ctx context.Context) {
 		}
 		select {
 		case <-recheck:
-			rc.reconcile(ctx, nil, false)
+			reconcile(ctx, nil, false)
 		case e := <-rc.events:
 			start := time.Now()
 			names, lost := rc.drainEvents(e)
-			rc.reconcile(ctx, names, lost)
+			reconcile(ctx, names, lost)
 			_ = retry.Sleep(ctx, min(time.Since(start), maxBatchDelay)) // batch events: a pass over thousands of members is slow
 		case <-tick.C:
-			rc.reconcile(ctx, nil, true)
+			reconcile(ctx, nil, true)
 		case <-ctx.Done():
 			return
 		}

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"reflect"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"lictor/catalog"
 	"lictor/gossip"
@@ -91,6 +93,28 @@ func TestReconcilePreservesConcurrentAntiEntropySync(t *testing.T) {
 			}
 			if check := catalog.FindCheck(tx, "n1", serfCheckID); check == nil || check.Status != c.status {
 				t.Errorf("serfHealth is %+v, want %s", check, c.status)
+			}
+		})
+	}
+}
+
+// A pass seems to take an hour if the server is paused during it.
+func TestWaitBetweenPassesIsLimited(t *testing.T) {
+	for pass, want := range map[time.Duration]time.Duration{3 * time.Second: 3 * time.Second, time.Hour: 10 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			rc := &reconciler{events: make(chan gossip.Event, 1)}
+			rc.events <- gossip.Event{Member: gossip.Member{Name: "first"}}
+			start, second := time.Now(), make(chan time.Time, 1)
+			go rc.schedulePasses(t.Context(), func(_ context.Context, changed map[string]bool, _ bool) {
+				if changed["first"] {
+					rc.events <- gossip.Event{Member: gossip.Member{Name: "second"}}
+					time.Sleep(pass)
+				} else if changed["second"] {
+					second <- time.Now()
+				}
+			})
+			if got := (<-second).Sub(start) - pass; got != want {
+				t.Errorf("after a pass of %s, the next event waited for %s, want %s", pass, got, want)
 			}
 		})
 	}
