@@ -56,6 +56,7 @@ func (s *Schedule) Accept(notBefore, notAfter time.Time) error {
 	} else {
 		s.delay = s.backoff.Next()
 	}
+	// A start within clockSkew is tolerated. Otherwise an agent whose clock drifts behind would keep its certificate until after its end.
 	if s.refused = !within(now, notBefore.Add(-clockSkew), notAfter) && s.outranks(notBefore); s.refused {
 		return fmt.Errorf("the new certificate is valid from %s to %s: check the clocks of this agent and the servers",
 			notBefore.Format(time.RFC3339), notAfter.Format(time.RFC3339))
@@ -73,8 +74,9 @@ func (s *Schedule) outranks(notBefore time.Time) bool {
 	case s.restored: // only the signer's clock can show that the end is near
 		margin := s.notAfter.Sub(s.notBefore)/12 + maxMisdatedRetry
 		return within(now, s.notBefore, s.notAfter) && notBefore.Add(margin).Before(s.notAfter)
-	case elapsed < s.renewAfter: // both are misdated, and the current one would become valid first
-		return true
+	case elapsed < s.renewAfter: // both are misdated, so the new one is better only if it becomes valid first
+		first := now.Before(notBefore) && (notBefore.Before(s.notBefore) || !now.Before(s.notAfter))
+		return !first
 	default: // it is valid, and this clock is not behind that of its signer
 		return within(now, s.notBefore.Add(elapsed), s.notAfter)
 	}
@@ -92,7 +94,7 @@ func (s *Schedule) Until() time.Duration {
 	return regular
 }
 
-// NextCheck returns how long to wait before calling it again. It is not positive if renewal is due. All waits end together, so that
+// NextCheck returns how long to wait before calling Until again. It is not positive if renewal is due. All waits end together, so that
 // an idle agent wakes once for all of its certificates.
 func (s *Schedule) NextCheck() time.Duration {
 	now := time.Now()

@@ -110,6 +110,20 @@ func TestScheduleOfAgentWithWrongClock(t *testing.T) {
 	}
 }
 
+// The corrected signer's certificates are misdated too, by the agent's clock.
+func TestSlowAgentRecoversFromWrongSigner(t *testing.T) {
+	for _, signer := range []time.Duration{9 * time.Hour, -120 * time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			h := &holder{signer: signer}
+			h.request()
+			h.run(time.Hour, func() {})
+			h.signer = 5 * time.Minute
+			h.run(10*time.Minute, func() {})
+			h.run(100*time.Hour, h.validAt(t, h.signer))
+		})
+	}
+}
+
 func TestRestoredSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for elapsed, due := range map[time.Duration]bool{-time.Hour: true, 35 * time.Hour: false, 49 * time.Hour: true} {
