@@ -9782,6 +9782,9 @@ components:
           description: the last error, which can contain text from a peer
           type: string
         Last: {description: of the last failure, format: date-time, type: string}
+        NeedsAction:
+          description: this kind of problem rarely ends without a person
+          type: boolean
         Persistent:
           description: it has lasted long enough for a warning
           type: boolean

@@ -2,7 +2,7 @@
 // result, and listeners report the peers that they refuse.
 //
 // It only observes: no retry, timeout, status or routing may depend on a Tracker. Whoever has agent:read sees the errors, so they
-// must hold no token, key or credential.
+// must hold no token, key or credential. The package itself omits only the query and the user info of a URL.
 package problem
 
 import (
@@ -18,16 +18,17 @@ const Attribute = "problem"
 
 // A Problem is the current failure of one loop or listener.
 type Problem struct {
-	Code       Code      // the kind of problem, which has a section in the manual
-	Summary    string    // what fails
-	Subject    string    `json:",omitempty"` // the server, datacenter or other party; for a listener, the last peer that it refused
-	Error      string    // the last error, which can contain text from a peer
-	Advice     string    // the usual remedy
-	Since      time.Time // of the first failure after the last success
-	Last       time.Time // of the last failure
-	Count      uint64    // failures since then
-	Persistent bool      // it has lasted long enough for a warning
-	CausedBy   Code      `json:",omitempty"` // another listed problem that explains this one
+	Code        Code      // the kind of problem, which has a section in the manual
+	Summary     string    // what fails
+	Subject     string    `json:",omitempty"` // the server, datacenter or other party; for a listener, the last peer that it refused
+	Error       string    // the last error, which can contain text from a peer
+	Advice      string    // the usual remedy
+	Since       time.Time // of the first failure after the last success
+	Last        time.Time // of the last failure
+	Count       uint64    // failures since then
+	Persistent  bool      // it has lasted long enough for a warning
+	NeedsAction bool      // this kind of problem rarely ends without a person
+	CausedBy    Code      `json:",omitempty"` // another listed problem that explains this one
 }
 
 // A Kind describes the problems that share a Code.

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode"
 
+	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/shorten"
 )
 
@@ -43,6 +44,8 @@ type state struct {
 	warnedAt time.Time
 	warned   bool // the log has the failure, but not yet its end
 	seen     bool // it has been persistent
+
+	throttles map[time.Duration]*ratelimit.Throttle // by Failure.Every
 }
 
 type entry struct {
@@ -57,7 +60,7 @@ func NewTracker(log *slog.Logger, kinds []Kind) *Tracker {
 	t := &Tracker{log: log, byCode: map[Code]*state{}}
 	for _, k := range kinds {
 		k.After, k.Expires = cmp.Or(k.After, defaultAfter), cmp.Or(k.Expires, defaultExpires)
-		s := &state{Kind: k}
+		s := &state{Kind: k, throttles: map[time.Duration]*ratelimit.Throttle{}}
 		t.kinds, t.byCode[k.Code] = append(t.kinds, s), s
 	}
 	return t
@@ -76,18 +79,16 @@ func (t *Tracker) Stop() {
 // Report records the result of a loop's attempt. The subject names the party, if the loop has several, or is empty. A nil error
 // ends that subject's problem, and is cheap. A canceled attempt has no result, and is ignored. Report may write to the log.
 func (t *Tracker) Report(code Code, subject string, err error) {
-	subject = shorten.Text(subject, maxSubjectBytes)
+	key := shorten.Text(subject, maxSubjectBytes)
 	if err == nil {
-		t.end(code, func(e *entry) bool { return e.key == subject })
+		t.end(code, func(e *entry) bool { return e.key == key })
 	} else if !errors.Is(err, context.Canceled) {
-		t.fail(code, subject, subject, err)
+		t.fail(code, key, subject, err)
 	}
 }
 
 // Refuse records that a listener refused a peer. All peers share one problem, which names the last of them.
-func (t *Tracker) Refuse(code Code, peer string, err error) {
-	t.fail(code, "", shorten.Text(peer, maxSubjectBytes), err)
-}
+func (t *Tracker) Refuse(code Code, peer string, err error) { t.fail(code, "", peer, err) }
 
 // Forget ends all problems of a kind, as when its loop stops with the leader's term.
 func (t *Tracker) Forget(code Code) { t.end(code, func(*entry) bool { return true }) }
@@ -104,7 +105,8 @@ func (t *Tracker) fail(code Code, key, subject string, err error) {
 	if s == nil {
 		return
 	}
-	if p, warn := t.record(s, key, subject, shorten.WithEllipsis(err.Error(), maxErrorBytes)); warn {
+	subject, text := shorten.Text(Redact(subject), maxSubjectBytes), shorten.WithEllipsis(Redact(err.Error()), maxErrorBytes)
+	if p, warn := t.record(s, key, subject, text); warn {
 		attrs := []any{Attribute, string(code), "for", p.Last.Sub(p.Since).Round(time.Second), "failures", p.Count, "error", p.Error}
 		if p.Subject != "" {
 			attrs = slices.Insert(attrs, 2, "subject", any(p.Subject))
@@ -177,7 +179,7 @@ func (t *Tracker) cause(s *state) Code {
 
 func (t *Tracker) describe(s *state, e *entry) Problem {
 	return Problem{Code: s.Code, Summary: s.Summary, Subject: oneLine(e.subject), Error: oneLine(e.err), Advice: s.Advice,
-		Since: e.since, Last: e.last, Count: e.count, Persistent: s.persists(e), CausedBy: t.cause(s)}
+		Since: e.since, Last: e.last, Count: e.count, Persistent: s.persists(e), NeedsAction: s.NeedsAction, CausedBy: t.cause(s)}
 }
 
 // oneLine replaces each run of spaces and unprintable characters with a space, so that a peer can neither add lines nor control a terminal.
@@ -198,7 +200,7 @@ func (t *Tracker) List() []Problem {
 	return all
 }
 
-// LastError returns the unchanged error of a kind's oldest problem, or "" if it has none.
+// LastError returns the error of a kind's oldest problem, or "" if it has none. Unlike List, it keeps line breaks and runs of spaces.
 func (t *Tracker) LastError(code Code) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
