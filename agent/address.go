@@ -128,7 +128,7 @@ func (m *addressMonitor) observe(host []netip.Addr) {
 	before, now := m.err(), m.check(host)
 	switch {
 	case now != nil && (before == nil || time.Since(m.logged) >= addressLogInterval):
-		m.log.Error("other agents cannot reach this agent", "error", now, problem.Attribute, string(problem.AddressUnusable))
+		problem.AddressUnusable.LogError(m.log, "other agents cannot reach this agent", "error", now)
 		m.logged = time.Now()
 	case now == nil && before != nil:
 		m.log.Info("the advertise address is usable again", "address", m.watched[0], problem.Attribute, string(problem.AddressUnusable))

@@ -107,7 +107,7 @@ func (ar *aclResolver) forDNS() func(context.Context, string) (acl.Authorizer, e
 		fault := ar.dnsTokenProblem(secret, az, err)
 		ar.recordDNSToken(fault, err)
 		if fault != "" && throttle.Allow(fault) {
-			ar.Log.Warn(fault, "fix", ar.dnsTokenFix(), problem.Attribute, problem.DNSTokenMissing)
+			problem.DNSTokenMissing.LogWarning(ar.Log, fault, "fix", ar.dnsTokenFix())
 		}
 		return az, err
 	}

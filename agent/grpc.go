@@ -13,7 +13,6 @@ import (
 	"lictor/agent/config"
 	"lictor/internal/foundation/logging"
 	"lictor/internal/foundation/problem"
-	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
@@ -46,8 +45,9 @@ func (a *Agent) openGRPCPort(key string, number int, addresses []config.Listen) 
 	for _, address := range addresses {
 		l, err := a.listenGRPC(address)
 		if err != nil {
-			a.Log.Warn("failed to open gRPC listener; proxies and peers cannot connect to it", "error", portError(key, err), problem.Attribute, problem.GRPCListenFailed)
-			a.Problems.Report(problem.GRPCListenFailed, address.Address, portError(key, err))
+			err = portError(key, err)
+			a.Problems.Warn(a.Log, problem.Failure{Code: problem.GRPCListenFailed, Subject: address.Address, Err: err},
+				"failed to open gRPC listener; proxies and peers cannot connect to it", "error", err)
 			continue
 		}
 		a.onStop(func() error { l.Close(); return nil }) // in case startup fails before it is served
@@ -99,35 +99,24 @@ func (a *Agent) startGRPC() error {
 
 // reportRejectedCertificate returns a function that counts a client's rejection, and logs at most one a minute.
 func reportRejectedCertificate(log *slog.Logger, problems *problem.Tracker, rejections *telemetry.Counter) func(net.Addr, error) {
-	warnings := ratelimit.NewThrottle(time.Minute)
 	return func(client net.Addr, err error) {
 		rejections.Inc()
-		problems.Refuse(problem.GRPCCertificateRejected, socket.HostOf(client), err)
-		if warnings.Allow("") {
-			log.Warn("a gRPC client rejected this agent's certificate: if it is Envoy, restart it with the current CA", "from", client, "error", err,
-				problem.Attribute, problem.GRPCCertificateRejected)
-		}
+		problems.Warn(log, problem.Failure{Code: problem.GRPCCertificateRejected, Peer: socket.HostOf(client), Err: err, Every: time.Minute},
+			"a gRPC client rejected this agent's certificate: if it is Envoy, restart it with the current CA", "from", client, "error", err)
 	}
 }
 
 // logRefusedGRPC returns a function that logs a refused connection, at most once a minute for each address.
 func logRefusedGRPC(log *slog.Logger, problems *problem.Tracker) func(host string, atLimit bool) {
-	warnings := ratelimit.NewThrottle(time.Minute)
 	return func(host string, atLimit bool) {
 		cause := "file descriptors are low (ulimit -n)"
+		message := "refused a gRPC connection because file descriptors are low and its address holds many: check for a leak, or raise ulimit -n"
 		if atLimit {
 			cause = "it has reached limits.grpc_max_conns_per_client"
+			message = "refused a gRPC connection because its address has too many: raise limits.grpc_max_conns_per_client if it runs more proxies"
 		}
-		problems.Refuse(problem.ConnectionLimit, host, errors.New(cause))
-		switch {
-		case !warnings.Allow(host):
-		case atLimit:
-			log.Warn("refused a gRPC connection because its address has too many: raise limits.grpc_max_conns_per_client if it runs more proxies", "from", host,
-				problem.Attribute, problem.ConnectionLimit)
-		default:
-			log.Warn("refused a gRPC connection because file descriptors are low and its address holds many: check for a leak, or raise ulimit -n", "from", host,
-				problem.Attribute, problem.ConnectionLimit)
-		}
+		failure := problem.Failure{Code: problem.ConnectionLimit, Peer: host, Err: errors.New(cause), Every: time.Minute, Key: "gRPC " + host}
+		problems.Warn(log, failure, message, "from", host)
 	}
 }
 

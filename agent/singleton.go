@@ -48,7 +48,7 @@ func (w *watches) runSingleton(ctx context.Context, d watch.Definition, s *watch
 	log = log.With("key", s.Key)
 	s.Failed = func(err error, next time.Duration) {
 		w.Problems.Report(problem.WatchFailed, s.Key, err)
-		log.Error("singleton watch failed", "error", err, "retry_in", next, problem.Attribute, problem.WatchFailed)
+		problem.WatchFailed.LogError(log, "singleton watch failed", "error", err, "retry_in", next)
 	}
 	s.Held = func(held bool) {
 		if held {

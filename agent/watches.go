@@ -188,7 +188,7 @@ func (w *watches) start(d watch.Definition) *runningWatch {
 			return
 		}
 		_ = plan.Run(queryCtx, func(c watch.Change) error { return handle(ctx, c) }, func(err error, next time.Duration) {
-			log.Error("watch query failed", "error", err, "retry_in", next, problem.Attribute, problem.WatchFailed)
+			problem.WatchFailed.LogError(log, "watch query failed", "error", err, "retry_in", next)
 		})
 	})
 	return h

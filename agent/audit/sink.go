@@ -151,7 +151,7 @@ func (s *sink) run(w lineWriter) {
 		if err != nil {
 			s.log.Lost()
 			if failed++; failed == 1 {
-				s.log.Log.Error("failed to write audit log; requests continue unaudited", "sink", s.name, "error", err, problem.Attribute, problem.AuditFailed)
+				problem.AuditFailed.LogError(s.log.Log, "failed to write audit log; requests continue unaudited", "sink", s.name, "error", err)
 			}
 			continue
 		}
@@ -199,7 +199,7 @@ func (s *sink) enqueueBlocking(line []byte, budget *waitBudget) bool {
 	if since := s.fullSince.Load(); since != nil && time.Since(*since) >= maxWait {
 		s.log.Problems.Report(problem.AuditFailed, s.name, errors.New("a write is blocked, and the queue is full"))
 		if !s.warned.Swap(true) {
-			s.log.Log.Error("audit log write is blocked; requests continue unaudited", "sink", s.name, problem.Attribute, problem.AuditFailed)
+			problem.AuditFailed.LogError(s.log.Log, "audit log write is blocked; requests continue unaudited", "sink", s.name)
 		}
 	}
 	return false

@@ -87,7 +87,7 @@ func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.R
 		if err := ac.requestCert(ctx, pool, route); err != nil {
 			if !errors.Is(err, router.ErrNoServers) && ctx.Err() == nil {
 				ac.report("auto_encrypt", err)
-				ac.cfg.Log.Warn("auto_encrypt: certificate request failed", "error", err, problem.Attribute, string(problem.CredentialRequestFailed))
+				problem.CredentialRequestFailed.LogWarning(ac.cfg.Log, "auto_encrypt: certificate request failed", "error", err)
 			}
 			retry.Wait(ctx, changed, backoff.Next())
 			continue

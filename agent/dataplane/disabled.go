@@ -15,22 +15,18 @@ import (
 	"google.golang.org/grpc/status"
 
 	"lictor/internal/foundation/problem"
-	"lictor/internal/foundation/ratelimit"
 )
 
 // RegisterDisabled makes every method fail with an error that names the setting. The servers together log one refusal a minute.
 func RegisterDisabled[R grpc.ServiceRegistrar](log *slog.Logger, problems *problem.Tracker, servers ...R) {
-	warnings := ratelimit.NewThrottle(time.Minute)
 	refuse := func(_ any, stream grpc.ServerStream) error {
 		var from string
 		if p, ok := peer.FromContext(stream.Context()); ok && p.Addr != nil {
 			from = p.Addr.String()
 		}
-		problems.Refuse(problem.DataplaneDisabled, from, errors.New("connect.enable_dataplane is not in effect on this agent"))
-		if warnings.Allow("") {
-			log.Warn("refused a call from consul-dataplane or consul-k8s, which need a server with connect.enable_dataplane = true", "from", from,
-				problem.Attribute, problem.DataplaneDisabled)
-		}
+		err := errors.New("connect.enable_dataplane is not in effect on this agent")
+		problems.Warn(log, problem.Failure{Code: problem.DataplaneDisabled, Peer: from, Err: err, Every: time.Minute},
+			"refused a call from consul-dataplane or consul-k8s, which need a server with connect.enable_dataplane = true", "from", from)
 		return status.Error(codes.Unimplemented, "consul-dataplane needs a server with connect.enable_dataplane = true")
 	}
 	for _, service := range []grpc.ServiceDesc{

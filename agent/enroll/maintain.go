@@ -39,7 +39,7 @@ func (r *Renewer) maintain() {
 // report logs an error unless the last attempt has failed too, and reports whether there is one.
 func (r *Renewer) report(message string, err error) bool {
 	if err != nil && !r.problems[message] {
-		r.cfg.Log.Error(message, "error", err, problem.Attribute, string(problem.CredentialUpdateFailed))
+		problem.CredentialUpdateFailed.LogError(r.cfg.Log, message, "error", err)
 	}
 	r.cfg.Problems.Report(problem.CredentialUpdateFailed, message, err)
 	r.problems[message] = err != nil

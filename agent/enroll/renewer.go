@@ -169,8 +169,8 @@ func (r *Renewer) requestLoop(ctx context.Context) {
 		delay := backoff.Next() + r.jitter()
 		if err != nil {
 			r.wanted.Store(true)
-			r.cfg.Log.Warn("failed to renew the agent's credentials; keeping the current ones", "error", err,
-				"not_after", r.notAfter.Load().Format(time.RFC3339), "retry_in", delay.Round(time.Second), problem.Attribute, string(code))
+			code.LogWarning(r.cfg.Log, "failed to renew the agent's credentials; keeping the current ones", "error", err,
+				"not_after", r.notAfter.Load().Format(time.RFC3339), "retry_in", delay.Round(time.Second))
 		}
 		retry.Wait(ctx, r.wake, delay)
 	}

@@ -93,7 +93,7 @@ func (l *Loop) reportRejoin(attempts int) {
 	code := l.report(previousSubject, err)
 	retry.Wake(l.alone) // even if an agent has just joined, because only watchAlone ends this problem
 	if attempts >= quietRejoins && l.rejoinLog.Allow("") {
-		l.cfg.Log.Warn("failed to rejoin the members from before the restart, trying again", problem.Attribute, string(code), "error", err)
+		l.cfg.Log.Warn("failed to rejoin the members from before the restart, trying again", problem.Attribute, string(code), "error", problem.Redact(err.Error()))
 	}
 }
 

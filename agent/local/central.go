@@ -72,7 +72,7 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 		w.Problems.Report(problem.ProxyReadFailed, registered.ID, err)
 		if err != nil {
 			if !failing && ctx.Err() == nil {
-				w.Log.Warn("failed to read central service config; retrying", "service", registered.ID, "error", err, problem.Attribute, problem.ProxyReadFailed)
+				problem.ProxyReadFailed.LogWarning(w.Log, "failed to read central service config; retrying", "service", registered.ID, "error", err)
 			}
 			index, failing = 0, true
 			_ = backoff.Sleep(ctx) // the loop checks ctx

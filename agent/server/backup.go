@@ -180,7 +180,7 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 	k.metrics.Counter(backupFailures).Inc()
 	wait := k.backoff.Next()
 	k.retry = time.Now().Add(wait)
-	k.log.Error("backup failed", "failures", k.failed, "retry_in", wait, "error", r.err, problem.Attribute, problem.BackupFailed)
+	problem.BackupFailed.LogError(k.log, "backup failed", "failures", k.failed, "retry_in", wait, "error", r.err)
 }
 
 // record stores the result in Raft for later leaders.

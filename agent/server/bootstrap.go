@@ -125,7 +125,7 @@ func (b *bootstrapper) run(ctx context.Context) {
 		}
 		reason := b.bootstrap(ctx)
 		if reason != "" && reason != logged {
-			b.log.Warn("cannot bootstrap the cluster yet", "reason", reason, problem.Attribute, string(problem.BootstrapFailed))
+			problem.BootstrapFailed.LogWarning(b.log, "cannot bootstrap the cluster yet", "reason", reason)
 			logged = reason
 		}
 		if reason == "" {

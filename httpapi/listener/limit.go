@@ -68,11 +68,9 @@ func (c *ConnLimiter) acquire(conn net.Conn) *connection {
 	tracked := &connection{limiter: c, host: hostOf(conn), descriptor: descriptorOf(conn), started: make(chan struct{})}
 	host, limit := tracked.host, int(c.max.Load())
 	if !c.add(conn, tracked, limit) {
-		c.problems.Refuse(problem.ConnectionLimit, host, fmt.Errorf("limits.http_max_conns_per_client is %d", limit))
-		if c.warnings.Allow(host) {
-			c.log.Warn("refused an HTTP connection because its address has too many: "+tooManyAdvice, "from", host, "limit", limit,
-				problem.Attribute, problem.ConnectionLimit)
-		}
+		err := fmt.Errorf("limits.http_max_conns_per_client is %d", limit)
+		c.problems.Warn(c.log, problem.Failure{Code: problem.ConnectionLimit, Peer: host, Err: err, Every: time.Minute, Key: host},
+			"refused an HTTP connection because its address has too many: "+tooManyAdvice, "from", host, "limit", limit)
 		return nil
 	}
 	if tracked.oneRequest && c.warnings.Allow("idle "+host) {

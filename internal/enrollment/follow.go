@@ -61,8 +61,8 @@ func (d Federator) round(ctx context.Context, tx *state.Tx) (busy bool) {
 		if busy, err = d.follow(ctx, tx, c); err == nil {
 			others = nil
 		} else if ctx.Err() == nil && d.refusals.Allow(c.Federation.Primary()) {
-			d.cfg.Logger.Warn("failed to fetch the CA and the WAN gossip keys from the primary datacenter", "primary", c.Federation.Primary(), "error", err,
-				problem.Attribute, problem.ReplicationFailed)
+			problem.ReplicationFailed.LogWarning(d.cfg.Logger, "failed to fetch the CA and the WAN gossip keys from the primary datacenter",
+				"primary", c.Federation.Primary(), "error", err)
 		}
 	}
 	d.contacts.recordOwn(err)

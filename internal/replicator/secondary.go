@@ -113,8 +113,8 @@ func (r *Replicator[Z]) Run(ctx context.Context) {
 		pause := r.rounds.Reserve().Delay()
 		if err != nil {
 			if warnings.Allow(err.Error()) {
-				r.Logger.Warn("failed to replicate from the primary datacenter", "datacenter", r.Header().Datacenter, "type", r.name(), "error", err,
-					problem.Attribute, problem.ReplicationFailed)
+				problem.ReplicationFailed.LogWarning(r.Logger, "failed to replicate from the primary datacenter",
+					"datacenter", r.Header().Datacenter, "type", r.name(), "error", err)
 			}
 			backoff.Max = maxRetryDelay(err)
 			pause = backoff.Next()

@@ -36,8 +36,7 @@ type Mux struct {
 	listeners  map[byte]*protocolListener
 	clients    *socket.ConnCounter
 	handshakes *handshakeQueue // nil without QueueHandshakes
-	warnings   *ratelimit.Throttle
-	mu         sync.Mutex // guards pending
+	mu         sync.Mutex      // guards pending
 	pending    pendingConns
 	running    sync.WaitGroup
 	closed     chan struct{}
@@ -54,7 +53,7 @@ func NewMux(l net.Listener, id string, log *slog.Logger, limits Limits) *Mux {
 	setDefault(&limits.MaxPendingHandshakes, defaultMaxPendingHandshakes)
 	return &Mux{
 		listener: l, id: id, log: log, limits: limits, listeners: map[byte]*protocolListener{}, pending: pendingConns{limit: limits.MaxPendingHandshakes},
-		clients: socket.NewConnCounter(limits.MaxConnsPerClient), warnings: ratelimit.NewThrottle(time.Second), closed: make(chan struct{}),
+		clients: socket.NewConnCounter(limits.MaxConnsPerClient), closed: make(chan struct{}),
 		gatewayRefusals: ratelimit.NewThrottle(time.Minute),
 	}
 }

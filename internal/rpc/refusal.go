@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/sys/socket"
@@ -29,10 +30,8 @@ func (m *Mux) logRefusal(from net.Addr, err error) {
 
 // warnRefused reports a refused connection, and logs it at most once a second.
 func (m *Mux) warnRefused(from net.Addr, reason error) {
-	m.limits.Problems.Refuse(problem.RPCRefused, socket.HostOf(from), reason)
-	if m.warnings.Allow("") {
-		m.log.Warn("refused RPC connection", "from", from, "reason", reason, problem.Attribute, string(problem.RPCRefused))
-	}
+	m.limits.Problems.Warn(m.log, problem.Failure{Code: problem.RPCRefused, Peer: socket.HostOf(from), Err: reason, Every: time.Second},
+		"refused RPC connection", "from", from, "reason", reason)
 }
 
 // reportHandshake reports a failed handshake, unless the peer only disconnected or stayed silent, as a load balancer's probe does.

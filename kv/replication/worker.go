@@ -101,7 +101,7 @@ func (w *worker) run(ctx context.Context) {
 		}
 		wait := backoff.Next()
 		if w.status.recordFailure(err) {
-			w.logger.Warn("KV replication failed", "error", err, "retry_in", wait, problem.Attribute, problem.KVReplicationFailed)
+			problem.KVReplicationFailed.LogWarning(w.logger, "KV replication failed", "error", err, "retry_in", wait)
 		}
 		w.Counts.Failures.Inc()
 		w.report(err)

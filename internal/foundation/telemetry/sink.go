@@ -196,8 +196,8 @@ func (s *sink) reconnect(ctx context.Context) bool {
 func (s *sink) fail(msg string, err error) {
 	s.close()
 	s.retryAt = time.Now().Add(redialAfter)
-	s.log.Warn(msg, "to", s.protocol.name, "address", s.address, "error", err, problem.Attribute, problem.MetricsSinkFailed)
-	s.problems.Report(problem.MetricsSinkFailed, s.protocol.name, err)
+	s.problems.Warn(s.log, problem.Failure{Code: problem.MetricsSinkFailed, Subject: s.protocol.name, Err: err},
+		msg, "to", s.protocol.name, "address", s.address, "error", err)
 }
 
 func (s *sink) send() error {

@@ -108,7 +108,7 @@ func (c *configuration) receive(req *request) error {
 	rejected, err := c.delta.receive(req)
 	if rejected {
 		c.server.nacks.Add(1)
-		c.log.Error("proxy rejected its configuration (NACK)", "type", req.GetTypeUrl(), "error", nackMessage(req), problem.Attribute, problem.ProxyConfigInvalid)
+		problem.ProxyConfigInvalid.LogError(c.log, "proxy rejected its configuration (NACK)", "type", req.GetTypeUrl(), "error", nackMessage(req))
 		text, _, _ := strings.Cut(nackMessage(req), "\n") // Envoy can go on to quote the resource, with its secrets
 		c.nack.typeURL, c.nack.text = req.GetTypeUrl(), "the proxy rejected it (NACK): "+shorten.WithEllipsis(text, 256)
 		c.report()
@@ -188,8 +188,7 @@ func (c *configuration) failClosed(err error) {
 		c.delta.listeners.update(nil)
 		c.server.failures.Add(1)
 		c.report()
-		c.log.Error("failed to generate Envoy configuration; the proxy's listeners are removed until this is fixed", "error", err,
-			problem.Attribute, problem.ProxyConfigInvalid)
+		problem.ProxyConfigInvalid.LogError(c.log, "failed to generate Envoy configuration; the proxy's listeners are removed until this is fixed", "error", err)
 	}
 }
 

@@ -108,7 +108,6 @@ func (m *Manager) dialGroups(p *peering.Peering, start time.Time) []peering.Dial
 func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret string) {
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
 	defer m.Problems.Report(problem.PeeringFailed, p.Name, nil)
-	var logged time.Time
 	since := time.Now() // without a stream
 	for delay := time.Duration(0); retry.Sleep(ctx, delay) == nil; delay = backoff.Next() {
 		tx := m.read()
@@ -138,11 +137,8 @@ func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret strin
 			continue
 		}
 		err = m.withHint(p, err)
-		m.Problems.Report(problem.PeeringFailed, p.Name, err)
-		if time.Since(logged) > time.Minute {
-			logged = time.Now()
-			m.Logger.Warn("failed to connect to the peer; retrying", "peer", p.Name, "error", err, problem.Attribute, problem.PeeringFailed)
-		}
+		m.Problems.Warn(m.Logger, problem.Failure{Code: problem.PeeringFailed, Subject: p.Name, Err: err, Every: time.Minute, Key: string(peering.Hash(secret))},
+			"failed to connect to the peer; retrying", "peer", p.Name, "error", err)
 	}
 }
 
