@@ -308,8 +308,9 @@ func commands() []cli.Command {
 		{Name: "quota set", Args: "[flags] NAME", About: "Create or update a quota for keys, service instances or tokens. Omitted settings keep their values, and 0 removes a limit.",
 			Example: "lictor quota set -key-prefix=team-a/ -max-keys=10000 -max-bytes=64MiB team-a", New: operator.NewQuotaSet, Confirms: true},
 
-		{Name: "troubleshoot", Topic: cli.Diagnosis,
-			About: "Diagnose common problems and suggest fixes. The exit code is 1 if a problem is found, except with troubleshoot proxy."},
+		{Name: "troubleshoot", Topic: cli.Diagnosis, OnTerminal: diagnose.NewTroubleshootLeader,
+			About: "Diagnose common problems and suggest fixes. Without a subcommand and on a terminal, it runs troubleshoot leader, " +
+				"and then lists the subcommands. The exit code is 1 if a problem is found, except with troubleshoot proxy."},
 		{Name: "troubleshoot check", Args: "[flags] CHECK-ID", About: "Diagnose a failing health check.",
 			Example: "lictor troubleshoot check service:web1", New: diagnose.NewTroubleshootCheck},
 		{Name: "troubleshoot federation", Args: "[flags]", About: "Diagnose a server's WAN federation through mesh gateways. It needs operator:read. " +

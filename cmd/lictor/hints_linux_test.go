@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -67,6 +68,48 @@ func TestHintsAppearOnlyOnATerminal(t *testing.T) {
 		var piped strings.Builder
 		if command(&piped); strings.Contains(piped.String(), c.hint) {
 			t.Errorf("%s in a script: %q", c.line, &piped)
+		}
+	}
+}
+
+func TestTroubleshootWithoutASubcommand(t *testing.T) {
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, cmp.Or(map[string]string{
+			"/v1/status/leader": `"10.0.0.1:8300"`, "/v1/operator/autopilot/health": `{"Healthy": true, "FailureTolerance": 1}`,
+		}[r.URL.Path], "null"))
+	}))
+	defer agent.Close()
+	missing := httptest.NewServer(http.NotFoundHandler())
+	defer missing.Close()
+	const healthy, usage, list = "is the leader", "Usage: lictor troubleshoot <subcommand>", "Subcommands:"
+	for _, c := range []struct {
+		line, piped, first string
+		code               int
+	}{
+		{"troubleshoot", "", healthy, 0},
+		{"troubleshoot -http-addr " + missing.URL, "", "Error querying agent", 1},
+		{"troubleshoot -unknown", "", "-unknown", 1},
+		{"troubleshoot -h", "", usage, 0},
+		{"troubleshoot", "stdout", usage, 1},
+		{"troubleshoot", "stderr", usage, 1},
+	} {
+		var piped strings.Builder
+		text := onTerminal(t, 80, "", func(ctx context.Context, console *cli.Console) {
+			console.Getenv = func(name string) string { return map[string]string{"CONSUL_HTTP_ADDR": agent.URL}[name] }
+			switch c.piped {
+			case "stdout":
+				console.Out = &piped
+			case "stderr":
+				console.Err = &piped
+			}
+			if code := run(ctx, console, strings.Fields(c.line)); code != c.code {
+				t.Errorf("%+v: exit code %d", c, code)
+			}
+		}) + piped.String()
+		before, after, _ := strings.Cut(text, list)
+		if !strings.Contains(before, c.first) || !strings.Contains(after, "federation") || strings.Contains(after, list) ||
+			strings.Contains(text, healthy) != (c.first == healthy) {
+			t.Errorf("%+v:\n%s", c, text)
 		}
 	}
 }

@@ -66,6 +66,10 @@ func writeHelp(w io.Writer, program string, cmd Command, children []*cobra.Comma
 	if cmd.New != nil {
 		writeFlags(w, cmd)
 	}
+	writeSubcommands(w, cmd, children)
+}
+
+func writeSubcommands(w io.Writer, cmd Command, children []*cobra.Command) {
 	children = slices.DeleteFunc(slices.Clone(children), func(child *cobra.Command) bool { return child.Hidden })
 	if len(children) == 0 {
 		return
