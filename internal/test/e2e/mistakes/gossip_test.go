@@ -64,7 +64,7 @@ func gossipRows() []row {
 				}
 				return h, func() { h.start(object{"bind_addr": h.address}).ready() }
 			},
-			code: problem.JoinIncomplete, cause: "-bind=ADDRESS", command: leader, log: "-bind=ADDRESS", never: "Set bootstrap_expect",
+			code: problem.JoinIncomplete, cause: "-bind=ADDRESS", command: leader, log: "-bind=ADDRESS", never: "start all of them",
 		}, {
 			name: "two of three servers are down",
 			stage: func(s *site) (*host, func()) {
