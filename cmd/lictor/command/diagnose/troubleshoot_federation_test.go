@@ -21,6 +21,7 @@ func TestFederationNamesTheJoinOnlyWhereItHelps(t *testing.T) {
 		"a primary that has dialed nobody":     {own: "dc1", other: "dc2", want: true},
 		"a primary with an earlier connection": {own: "dc1", other: "dc2", attempts: reached, want: true},
 		"a secondary that refuses the primary": {own: "dc2", other: "dc1", attempts: reached, refused: true, want: true},
+		"a refusal and stale routes":           {own: "dc2", other: "dc1", attempts: blocked, refused: true, want: true},
 		"a secondary whose join fails":         {own: "dc2", other: "dc1", attempts: reached},
 		"a gateway that is down":               {own: "dc1", other: "dc2", attempts: blocked},
 		"a server that is still listed":        {own: "dc1", other: "dc2", alive: 1},

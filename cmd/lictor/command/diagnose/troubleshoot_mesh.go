@@ -180,7 +180,7 @@ func (s *meshSearch) sidecars(ctx context.Context) ([]meshInstance, error) {
 	}
 	var down []string
 	for _, i := range all {
-		if cause := i.sidecarCause(); cause != "" {
+		if cause := s.sidecarCause(i, s.home); cause != "" {
 			down = append(down, fmt.Sprintf("calls from and to an instance of %s fail: %s", s.caller, cause))
 		}
 	}

@@ -33,8 +33,8 @@ func TestFindingsUseTheAgentsErrors(t *testing.T) {
 			[]string{"wrong key"}, []string{"Set retry_join", "no_servers"}},
 		"running quorum": {leader, "", noLeader + `"true"}}}`, server, "[]", []string{" b: expired\n", " c: refused\n"}, []string{"raft recover"}},
 		"lost quorum":    {leader, "", noLeader + `"false"}}}`, server, "[]", []string{"raft recover"}, nil},
-		"sync error": {service, "", `{"Stats": {"agent": {"sync_failures": "1", "sync_error": "denied"}}}`, server,
-			`[{"Code": "sync_failed", "Error": "denied"}]`, []string{"denied"}, nil},
+		"sync error": {service, "", `{"Stats": {"agent": {"sync_failures": "1", "sync_error": "rejected"}}}`, server,
+			`[{"Code": "sync_failed", "Error": "rejected"}]`, []string{"rejected"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var failed atomic.Bool // the problems appear only after a request has failed

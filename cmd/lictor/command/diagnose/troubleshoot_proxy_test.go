@@ -100,6 +100,10 @@ func TestTroubleshootProxy(t *testing.T) {
 	failover := mockEnvoyDump(mockEnvoyListener("db", `{"cluster":"all"}`),
 		local+`,{"cluster":{"name":"all","cluster_type":{"typed_config":{"clusters":["empty","db"]}}}}`)
 	split := `{"route_config":{"virtual_hosts":[{"routes":[{"route":{"weighted_clusters":{"clusters":[{"name":"db","weight":1},{"name":"off"}]}}}]}]}}`
+	leafIn := func(datacenter string) string {
+		return strings.Replace(leaf(-time.Hour, time.Hour), `{"valid_from"`,
+			`{"subject_alt_names":[{"uri":"spiffe://x.consul/ns/default/dc/`+datacenter+`/svc/web"}],"valid_from"`, 1)
+	}
 	type responses = map[string]string
 	for name, c := range map[string]struct {
 		responses responses
@@ -120,6 +124,8 @@ func TestTroubleshootProxy(t *testing.T) {
 		"ejected":          {responses{"/clusters": host(reachable, `"failed_outlier_check":true`, 0)}, 1, "ejected " + reachable},
 		"peer":             {responses{"/config_dump": peer}, 0, "The peer's intentions decide"},
 		"peer's gateway":   {responses{"/config_dump": peer, "/clusters": host(closed, "", 2)}, 1, "mesh gateway at " + closed + " is unreachable"},
+		"other datacenter": {responses{"/certs": leafIn("dc2"), "/clusters": host(closed, "", 2)}, 1, "mesh gateway mode"},
+		"own datacenter":   {responses{"/certs": leafIn("dc1"), "/clusters": host(closed, "", 2)}, 1, "any firewall on the way.\n"},
 		"past failures":    {responses{"/clusters": host(reachable, "", 2)}, 0, "now, but 2 of 9 connections have failed since Envoy started"},
 		"application":      {responses{"/clusters": withApp(reachable, 0)}, 0, "application accepts connections at " + reachable},
 		"uncalled and off": {responses{"/clusters": withApp(closed, 0)}, 0, "application does not listen at " + closed},

@@ -20,9 +20,9 @@ func (d *diagnosis) syncFailures(self agentSelf) {
 	}
 	d.report(finding{fmt.Sprintf("the agent on node %s failed to sync %s of its services and checks, so the catalog and DNS may be wrong: %s",
 		self.Config.NodeName, stats.SyncFailures, stats.SyncError),
-		"After an ACL error, register the service again with a token that has service:write. For services in configuration files:\n" +
-			"lictor acl set-agent-token config_file_service_registration TOKEN\n" +
-			"For other errors: lictor troubleshoot leader"})
+		`After "ACL not found", the token is unknown here, deleted or expired. After "Permission denied", it lacks service:write or node:write.` +
+			"\nRegister again with a token that works. For configuration files: lictor acl set-agent-token config_file_service_registration TOKEN\n" +
+			"Raise a quota that is exceeded. For other errors: lictor troubleshoot leader"})
 }
 
 // compareWithAgent reports the instances of a service that the agent has and the catalog lacks. It returns whether the agent
