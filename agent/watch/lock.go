@@ -228,6 +228,23 @@ func (l *lock) monitor(ctx context.Context, lost func(error)) {
 	}))
 }
 
+// explain replaces an error that only says that the lock was lost with its cause, if the agent can tell. Call it before release.
+func (l *lock) explain(ctx context.Context, err error) error {
+	if !errors.Is(err, kvlock.ErrLost) || errors.Is(err, kvlock.ErrNotRenewed) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
+	defer cancel()
+	resp, failed := l.api.Get(ctx, Request{Path: "/v1/session/info/", Name: l.session.ID, Query: url.Values{"consistent": {""}}})
+	switch {
+	case failed != nil:
+		return fmt.Errorf("%w; the leader's log has the reason if the session was invalidated", err)
+	case bytes.Contains(resp.Body, []byte(l.session.ID)):
+		return kvlock.ErrKeyChanged
+	}
+	return kvlock.ErrInvalidated
+}
+
 // release destroys the session, also if ctx is done. If that fails, the session expires.
 func (l *lock) release(ctx context.Context) {
 	if l.session == nil {

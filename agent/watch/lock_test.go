@@ -127,3 +127,54 @@ func TestSingletonReportsQuotaThatBlocksLockMonitoring(t *testing.T) {
 		}
 	})
 }
+
+// A losingLocks takes the lock away when it is monitored, unless renewals fail.
+type losingLocks struct {
+	*fakeLocks
+	sessions string // the response of /v1/session/info, or "" for an error
+	renewal  error
+}
+
+func (l losingLocks) Get(ctx context.Context, q Request) (Response, error) {
+	switch {
+	case q.Path == "/v1/session/info/" && l.sessions == "":
+		return Response{}, errors.New("no leader")
+	case q.Path == "/v1/session/info/":
+		return Response{Body: []byte(l.sessions)}, nil
+	case q.Name == "lock" && q.Index != 0 && l.renewal == nil:
+		return Response{Body: []byte(`[{"Key": "lock"}]`), Index: q.Index + 1}, nil
+	}
+	return l.fakeLocks.Get(ctx, q)
+}
+
+func (l losingLocks) Put(ctx context.Context, path string, body []byte) ([]byte, error) {
+	if path == "/v1/session/renew/s" {
+		return nil, l.renewal
+	}
+	return l.fakeLocks.Put(ctx, path, body)
+}
+
+func TestSingletonReportsWhyItLostTheLock(t *testing.T) {
+	for want, api := range map[string]losingLocks{
+		"the session was invalidated; the leader's log": {sessions: `[]`},
+		"the session still exists":                      {sessions: `[{"ID": "s"}]`},
+		"has the reason if the session was invalidated": {},
+		"for 10s: the agent stopped answering":          {renewal: context.DeadlineExceeded},
+		"requests to the agent fail: refused; see":      {renewal: errors.New("refused")},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			api.fakeLocks = &fakeLocks{index: 1, fail: func(int) error { return nil }}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			var got error
+			s := &Singleton{Source: api, Locks: api, Key: "lock", Query: Query{Type: "key", Key: "k"},
+				Handle: func(context.Context, Change) error { return nil },
+				Failed: func(err error, _ time.Duration) { got = err; cancel() },
+				Held:   func(bool) {},
+			}
+			if err := s.Run(ctx); !errors.Is(err, context.Canceled) || !strings.Contains(got.Error(), want) {
+				t.Errorf("reported %v and returned %v, want %q", got, err, want)
+			}
+		})
+	}
+}

@@ -114,7 +114,7 @@ func (s *Singleton) Run(ctx context.Context) error {
 		}
 		if err == nil {
 			backoff.Reset()
-			err = s.lead(ctx, l, &fatal)
+			err = l.explain(ctx, s.lead(ctx, l, &fatal))
 		}
 		l.release(ctx)
 		if fatal != nil {

@@ -23,6 +23,7 @@ import (
 	"lictor/agent"
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/foundation/kvlock"
 	"lictor/internal/test/kit/testport"
 	"lictor/internal/test/kit/tier"
 )
@@ -330,7 +331,7 @@ func TestCommandEndsWithItsLock(t *testing.T) {
 	if _, err := cl.Session().Destroy(all[0].ID, nil); err != nil {
 		t.Fatal(err)
 	}
-	if got := j.wait(); got != "1 held\ntold\nThe lock was lost, so the command was terminated\n" {
+	if got := j.wait(); got != "1 held\ntold\nError holding lock: "+kvlock.ErrInvalidated.Error()+"\nThe lock was lost, so the command was terminated\n" {
 		t.Error(got)
 	}
 }

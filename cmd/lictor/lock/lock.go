@@ -51,7 +51,7 @@ type Held struct {
 	scheme  scheme
 
 	ctx     context.Context // ends when the lock is lost or released
-	cancel  context.CancelFunc
+	cancel  context.CancelCauseFunc
 	running sync.WaitGroup // the renewal and monitor goroutines; close stops them
 }
 
@@ -81,15 +81,12 @@ func Acquire(ctx context.Context, c Config) (*Held, error) {
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}
 	h.session = session
-	h.ctx, h.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	h.ctx, h.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	h.running.Go(func() { keepAlive(h.ctx, session, h.cancel) })
 	if err := h.acquire(ctx, c.WaitUntil); err != nil {
 		return nil, errors.Join(err, h.close(ctx))
 	}
-	h.running.Go(func() {
-		defer h.cancel()
-		_ = kvlock.Monitor(h.ctx, readRetry, h.scheme.check(session.ID)) // every outcome ends the lock
-	})
+	h.running.Go(func() { h.cancel(kvlock.Monitor(h.ctx, readRetry, h.scheme.check(session.ID))) })
 	return h, nil
 }
 
@@ -116,6 +113,27 @@ func (h *Held) Lost() <-chan struct{} { return h.ctx.Done() }
 
 // IsLost reports whether the Lost channel is closed.
 func (h *Held) IsLost() bool { return h.ctx.Err() != nil }
+
+// Cause returns why the lock was lost, and where to find out more. It may ask the agent. Call it after the loss and before Release.
+func (h *Held) Cause(ctx context.Context) error {
+	err := context.Cause(h.ctx)
+	if errors.Is(err, kvlock.ErrInvalidated) || errors.Is(err, kvlock.ErrNotRenewed) {
+		return err
+	}
+	if errors.Is(err, kvlock.ErrLost) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+		defer cancel()
+		if err = h.session.Renew(ctx); err == nil {
+			return kvlock.ErrKeyChanged
+		} else if apiclient.NotFound(err) {
+			return kvlock.ErrInvalidated
+		}
+	}
+	if status := new(apiclient.Status); errors.As(err, &status) {
+		return fmt.Errorf("%w: the agent returned an error: %w; see the agent's log", kvlock.ErrLost, err)
+	}
+	return fmt.Errorf("%w: the agent stopped answering: %w; see the agent's log", kvlock.ErrLost, err)
+}
 
 // Release releases the lock and destroys the session. It must be called once, even if the lock was lost.
 func (h *Held) Release(ctx context.Context) error {
@@ -144,7 +162,7 @@ func unlessLimited(ctx context.Context, remove func(context.Context) error) erro
 
 // close stops the goroutines and destroys the session, even if ctx has ended.
 func (h *Held) close(ctx context.Context) error {
-	h.cancel()
+	h.cancel(nil)
 	h.running.Wait()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()

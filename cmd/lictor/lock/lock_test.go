@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -346,5 +347,29 @@ func expectWaitToEnd(t *testing.T, c Config) {
 		if _, err := Acquire(t.Context(), c); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != wait {
 			t.Errorf("got %v after %s, want a timeout after %s", err, time.Since(start), wait)
 		}
+	}
+}
+
+func TestCauseOfLoss(t *testing.T) {
+	for want, fault := range map[string]func(*fakeAgent, *Held){
+		"the session was invalidated; the leader's log": func(a *fakeAgent, h *Held) { a.kill(h.session.ID) },
+		"the session still exists":                      func(a *fakeAgent, _ *Held) { delete(a.keys, "p/.lock") },
+		"the agent returned an error":                   func(a *fakeAgent, _ *Held) { a.failing = &apiclient.Status{Code: http.StatusForbidden} },
+		"the agent stopped answering: failed to read":   func(a *fakeAgent, _ *Held) { a.failing = errors.New("cut off") },
+	} {
+		t.Run(want, func(t *testing.T) {
+			forEachScheme(t, func(t *testing.T, c Config) {
+				a := c.Agent.(*fakeAgent)
+				h := mustAcquire(t, c)
+				synctest.Wait()
+				a.do(func() { fault(a, h) })
+				<-h.Lost()
+				if got := h.Cause(t.Context()); !strings.Contains(got.Error(), want) {
+					t.Errorf("got %q", got)
+				}
+				a.do(func() { a.failing = nil })
+				mustRelease(t, h)
+			})
+		})
 	}
 }

@@ -29,9 +29,9 @@ type newSession struct {
 }
 
 // keepAlive renews a session until ctx ends. It calls lost if the session is gone, or no renewal has succeeded for sessionTTL.
-func keepAlive(ctx context.Context, session *kvlock.Session, lost func()) {
+func keepAlive(ctx context.Context, session *kvlock.Session, lost func(error)) {
 	renewal := kvlock.Renewal{TTL: sessionTTL, Interval: renewInterval, Retry: renewRetry, Timeout: sessionTTL, IsGone: apiclient.NotFound}
-	session.KeepAlive(ctx, renewal, func(error) { lost() })
+	session.KeepAlive(ctx, renewal, lost)
 }
 
 func put(ctx context.Context, agent apiclient.Doer, r apiclient.Request) ([]byte, error) {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"lictor/internal/foundation/retry"
@@ -14,6 +15,13 @@ import (
 
 // ErrLost means that a lock is no longer held, or may not be.
 var ErrLost = errors.New("lost the lock")
+
+// The causes of ErrLost.
+var (
+	ErrInvalidated = fmt.Errorf("%w: the session was invalidated; the leader's log has the reason, unless a client destroyed the session", ErrLost)
+	ErrKeyChanged  = fmt.Errorf("%w: the session still exists, but its key was deleted, released or overwritten", ErrLost)
+	ErrNotRenewed  = fmt.Errorf("%w: the session was not renewed", ErrLost)
+)
 
 // An Agent sends HTTP API requests.
 type Agent interface {
@@ -89,12 +97,17 @@ type Renewal struct {
 	IsGone func(error) bool
 }
 
-// KeepAlive renews the session until ctx is done. It calls lost with an ErrLost if the session is gone, or once a TTL has passed since
-// it sent the last successful renewal. That is before the servers can expire the session, even if a request hangs. lost may be
-// called from another goroutine, and must end ctx.
+// KeepAlive renews the session until ctx is done. It calls lost with ErrInvalidated if the session is gone, or with ErrNotRenewed once
+// a TTL has passed since it sent the last successful renewal. That is before the servers can expire the session, even if a request
+// hangs. lost may be called from another goroutine, and must end ctx.
 func (s *Session) KeepAlive(ctx context.Context, r Renewal, lost func(error)) {
+	var failure atomic.Pointer[error] // of the last renewal
 	expiry := time.AfterFunc(time.Until(s.requested.Add(r.TTL)), func() {
-		lost(fmt.Errorf("%w: the session was not renewed for %s", ErrLost, r.TTL))
+		cause := "the agent stopped answering, or this process was paused"
+		if err := failure.Load(); err != nil && *err != nil && !errors.Is(*err, context.DeadlineExceeded) {
+			cause = "requests to the agent fail: " + (*err).Error()
+		}
+		lost(fmt.Errorf("%w for %s: %s; see the agent's log", ErrNotRenewed, r.TTL, cause))
 	})
 	defer expiry.Stop()
 	for pause := r.Interval; retry.Sleep(ctx, pause) == nil; {
@@ -102,12 +115,13 @@ func (s *Session) KeepAlive(ctx context.Context, r Renewal, lost func(error)) {
 		attempt, cancel := context.WithTimeout(ctx, r.Timeout)
 		err := s.Renew(attempt)
 		cancel()
+		failure.Store(&err)
 		switch {
 		case err == nil:
 			expiry.Reset(time.Until(sent.Add(r.TTL)))
 			pause = r.Interval
 		case r.IsGone != nil && r.IsGone(err):
-			lost(fmt.Errorf("%w: the session was invalidated", ErrLost))
+			lost(ErrInvalidated)
 			return
 		default:
 			pause = r.Retry

@@ -132,7 +132,7 @@ func (l *lockRunner) run(ctx context.Context) error {
 		return err
 	}
 	l.verbose("Starting handler")
-	result := l.runChild(held)
+	result := l.runChild(ctx, held)
 	l.verbose("Child terminated, releasing lock")
 
 	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
@@ -204,7 +204,7 @@ func (l *lockRunner) timeoutReason(ctx context.Context, err error) string {
 }
 
 // runChild runs the command. Losing the lock is always an error; a failed command is one only with -child-exit-code.
-func (l *lockRunner) runChild(held *lock.Held) error {
+func (l *lockRunner) runChild(ctx context.Context, held *lock.Held) error {
 	command := cli.ChildCommand{Args: l.child, Shell: l.options.shell, Env: []string{"CONSUL_LOCK_HELD=true"}, LockLost: held.Lost()}
 	if l.options.passStdin {
 		command.Stdin, command.Foreground = l.console.In, true
@@ -216,6 +216,7 @@ func (l *lockRunner) runChild(held *lock.Held) error {
 		l.console.Warnf("Error running handler: %s\n", failed)
 	}
 	if held.IsLost() {
+		l.console.Warnf("Error holding lock: %s\n", held.Cause(ctx))
 		return cli.Failf("The lock was lost, so the command was terminated")
 	}
 	if failed != nil && l.options.childCode {
