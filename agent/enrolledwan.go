@@ -97,6 +97,7 @@ func (w enrolledWAN) exclude(tx *state.Tx, f *enrollment.Federation) {
 	}
 	wan.Exclude(fingerprints) // first, because each prune waits for its broadcast
 	for _, name := range failed {
+		w.Log.Info("dropping a failed server from the WAN pool", "server", name, "reason", "its datacenter was retired, or its host was removed")
 		ctx, cancel := context.WithTimeout(w.ctx, federation.ForceLeaveTimeout)
 		if err := wan.ForceLeave(ctx, name, true); err != nil && !errors.Is(err, gossip.ErrNoMember) && w.pools.active() {
 			w.Log.Warn("failed to drop a retired server from the WAN pool", "server", name, "error", err)

@@ -50,7 +50,7 @@ func (b *logBridge) Write(line []byte) (int, error) {
 		return len(line), nil
 	}
 	if level < slog.LevelWarn {
-		b.logger.Log(context.Background(), level, string(text))
+		b.logger.Log(context.Background(), level, string(text), attrs...)
 		return len(line), nil
 	}
 	suppressed, ok := b.allow(string(text))

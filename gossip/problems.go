@@ -63,6 +63,8 @@ func (r *problemReporter) observeLine(line string) []any {
 	starts := func(prefix string) bool { return strings.HasPrefix(text, prefix) }
 	has := func(part string) bool { return strings.Contains(text, part) }
 	switch {
+	case starts("serf: EventMemberReap: "):
+		return []any{"reason", "it has left, or was failed for longer than reconnect_timeout (reconnect_timeout_wan in the WAN pool)"}
 	case starts("Suspect "):
 		name, _, _ := strings.Cut(strings.TrimPrefix(text, "Suspect "), " has failed")
 		r.memberFailed(name, errors.New("it did not respond to a probe"))

@@ -64,6 +64,7 @@ func (f *Federation) RemoveLeftServer(m gossip.Member) {
 	if !slices.ContainsFunc(f.cfg.WAN.Servers(), failed) {
 		return
 	}
+	f.cfg.Log.Info("forcing a failed server to leave the WAN pool", "server", m.Name, "reason", "it has left the LAN pool")
 	f.cfg.Go(func() {
 		ctx, cancel := context.WithTimeout(f.cfg.Context, ForceLeaveTimeout)
 		defer cancel()

@@ -15,6 +15,7 @@ func (l loader) restoreServices(p *plan) error {
 	}
 	for _, f := range services {
 		if p.ids[key{serviceKind, f.id()}] {
+			l.Log.Info("discarding a persisted service", "service", f.id(), "reason", "the configuration defines the same ID")
 			continue // adding the definition removes the file
 		}
 		if err := l.restoreService(f); err != nil {
@@ -60,6 +61,9 @@ func (l loader) restoreCheck(f *checkFile) error {
 	orphan := f.Check.ServiceID != "" && svc == nil
 	if orphan && l.persister.disk.has(l.persister.disk.servicePath(f.Check.ServiceID)) {
 		return nil // the service was skipped, but Consul may accept it
+	}
+	if orphan {
+		l.Log.Info("discarding a persisted check", "check", id, "reason", "its service "+f.Check.ServiceID+" is no longer registered")
 	}
 	if l.CheckRow(id) != nil || orphan {
 		_, err := l.persister.disk.commit([]fileUpdate{{key: key{checkKind, id}}})

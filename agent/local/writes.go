@@ -16,6 +16,7 @@ type write struct {
 	statusOnly bool   // sets only the status and output of the one check in register
 	register   *catalog.Register
 	deregister *catalog.Deregister
+	reason     string // why the agent deregisters what nobody asked it to, or ""
 	entries    []entryRevision
 	node       bool          // registers the node itself
 	nodeRow    *catalog.Node // the node being registered, if node is set
@@ -131,6 +132,7 @@ func (t *table) serviceWrite(s *service, tokens Tokens) *write {
 	w := &write{token: tokens.forEntry(&s.entry), byAgent: s.remoteOnly, entries: []entryRevision{{key{serviceKind, s.row.ID}, s.revision}}}
 	if s.deleted {
 		w.deregister = &catalog.Deregister{Node: t.node.Node, Datacenter: t.node.Datacenter, ServiceID: s.row.ID}
+		w.reason = s.removalReason()
 		return w
 	}
 	w.register = t.baseRequest()
@@ -162,9 +164,17 @@ func (t *table) checkMove(c *check) *write {
 func (t *table) checkRemoval(c *check, tokens Tokens) *write {
 	id := c.row.CheckID
 	return &write{
-		token: t.checkToken(c, tokens), byAgent: c.remoteOnly, entries: []entryRevision{{key{checkKind, id}, c.revision}},
+		token: t.checkToken(c, tokens), byAgent: c.remoteOnly, reason: c.removalReason(), entries: []entryRevision{{key{checkKind, id}, c.revision}},
 		deregister: &catalog.Deregister{Node: t.node.Node, Datacenter: t.node.Datacenter, CheckID: id},
 	}
+}
+
+// removalReason returns write.reason for the removal of an entry.
+func (e *entry) removalReason() string {
+	if e.remoteOnly {
+		return "anti-entropy: it is in the catalog under this node, but not registered with this agent"
+	}
+	return ""
 }
 
 // checkWrites batches checks that use the same token.
@@ -263,9 +273,9 @@ func (t *table) markWritten(w *write) {
 	}
 }
 
-// logLevel is Info for service and node writes, and Debug for the more frequent check writes.
+// logLevel is Info for service and node writes and for removals with a reason, and Debug for the more frequent check writes.
 func (w *write) logLevel() slog.Level {
-	if w.node || w.entries[0].kind == serviceKind {
+	if w.node || w.entries[0].kind == serviceKind || w.reason != "" {
 		return slog.LevelInfo
 	}
 	return slog.LevelDebug

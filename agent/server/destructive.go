@@ -13,6 +13,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
+	"lictor/internal/session"
 	"lictor/internal/state"
 	"lictor/internal/txn"
 	"lictor/kv"
@@ -230,7 +231,7 @@ func (d *destructiveLog) run(ctx context.Context) {
 }
 
 // A stateSize counts the rows that a snapshot restore replaces.
-type stateSize struct{ keys, nodes int }
+type stateSize struct{ keys, nodes, sessions int }
 
 // sizeFor scans the state, unless the caller may not restore a snapshot. It retains nothing: a transaction that is held during
 // a restore would keep the replaced state in memory.
@@ -239,12 +240,12 @@ func (d *destructiveLog) sizeFor(az acl.Authorizer) stateSize {
 		return stateSize{}
 	}
 	tx := d.db.ReadUnwatched()
-	return stateSize{kv.Entries.Count(tx, ""), count(catalog.AllNodes(tx))}
+	return stateSize{kv.Entries.Count(tx, ""), count(catalog.AllNodes(tx)), count(session.Sessions.All(tx))}
 }
 
 // recordRestore logs a snapshot restore, with the size of the state before and after it.
 func (d *destructiveLog) recordRestore(az acl.Authorizer, source string, before stateSize) {
 	after := d.sizeFor(az)
 	d.log.Warn("restored a snapshot", "keys", after.keys, "previous_keys", before.keys, "nodes", after.nodes, "previous_nodes", before.nodes,
-		"accessor", accessorName(az), "source", source)
+		"sessions", after.sessions, "previous_sessions", before.sessions, "accessor", accessorName(az), "source", source)
 }

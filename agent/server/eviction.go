@@ -57,12 +57,15 @@ func (rc *reconciler) evictAll(ctx context.Context, tx *state.Tx) error {
 }
 
 func (rc *reconciler) evict(ctx context.Context, node, id string) error {
+	const reason = "the host was removed with lictor cluster remove"
 	if rc.isPeerNamed(node, id) {
+		rc.log.Info("removing a server from the Raft configuration", "node", node, "reason", reason)
 		if err := rc.removePeer(ctx, id); err != nil {
 			return err
 		}
 	}
 	if n := catalog.FindNode(rc.node.DB().ReadUnwatched(), node); n != nil && strings.EqualFold(n.ID, id) {
+		rc.log.Info("deregistering a node from the catalog", "node", node, "reason", reason)
 		_, err := rc.node.Apply(ctx, &catalog.Deregister{Node: n.Node})
 		return err
 	}

@@ -48,7 +48,7 @@ func (s *Server) raftConfig() raftstore.Config {
 		SegmentSize: r.LogStore.WAL.SegmentSizeMB << 20, NoFreelistSync: r.LogStore.BoltDB.NoFreelistSync,
 		DisableLogCache: r.LogStore.DisableLogCache, PreVoteDisabled: r.PreVoteDisabled, Explicit: raftstore.ExplicitRetention(r.Explicit),
 		Log: s.Log.With("module", "agent.server"), RaftLog: logging.Hclog(s.Log, "agent.server.raft"), Metrics: s.Metrics,
-		Schema: schema.New(&s.lockDelays), AtRest: s.Keyring, Fail: s.Fail, DiskFault: s.DiskFault, Problems: s.Problems,
+		Schema: s.schema(), AtRest: s.Keyring, Fail: s.Fail, DiskFault: s.DiskFault, Problems: s.Problems,
 	}
 	if dir := s.Settings.DataDir(); dir != "" {
 		c.Dir = filepath.Join(dir, "raft")
@@ -60,4 +60,15 @@ func (s *Server) raftConfig() raftstore.Config {
 func (s *Server) serverAddress(id string) (string, bool) {
 	t, ok := s.Router.Servers.Find(id)
 	return t.Address, ok
+}
+
+// schema returns the state machine's schema, which passes each applied command to the lock delays and the log of endings.
+func (s *Server) schema() *raftstore.Schema {
+	machine := schema.New(&s.lockDelays)
+	recordDelays := machine.Applied
+	machine.Applied = func(tx *state.Tx) {
+		recordDelays(tx)
+		s.endings.record(tx)
+	}
+	return machine
 }

@@ -165,13 +165,14 @@ func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, al
 		switch check := catalog.FindCheck(tx, n.Node, serfCheckID); {
 		case check == nil || check.ServiceID != "" || isMember(n.Node) || (missing[n.Node] && rc.awaitsReturn(n.Node)):
 		case rc.hasLeft(n.Node):
-			rc.deregister(ctx, n.Node)
+			rc.deregister(ctx, n.Node, memberLeft)
 		case rc.grace.waiting[n.Node]:
 			rc.dropLostServer(ctx, n)
 		case time.Since(rc.started) < reconcileEvery && (missing[n.Node] || !changed[n.Node]): // it may not have found this server yet
 		case !missing[n.Node]:
-			rc.deregister(ctx, n.Node)
+			rc.deregister(ctx, n.Node, memberUnknown)
 		case check.Status != catalog.Critical:
+			rc.log.Info("marking a node as failed", "node", n.Node, "reason", "its agent has not rejoined since this server started")
 			if err := rc.markFailed(ctx, n); err != nil && ctx.Err() == nil {
 				rc.log.Warn("failed to mark missing node as failed", "node", n.Node, "error", err)
 			}
@@ -262,7 +263,7 @@ func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
 	switch m.Status {
 	case gossip.StatusLeft:
 		if m.Name != rc.nodeName {
-			rc.deregister(ctx, m.Name)
+			rc.deregister(ctx, m.Name, memberLeft)
 			rc.federation.RemoveLeftServer(m)
 		}
 	case gossip.StatusAlive, gossip.StatusLeaving: // a rejoined member shows as leaving while its old leave message circulates
@@ -283,16 +284,24 @@ func (rc *reconciler) deregisterConsulService(ctx context.Context, m gossip.Memb
 		catalog.FindInstance(rc.node.DB().ReadUnwatched(), m.Name, consulService) == nil {
 		return
 	}
+	rc.log.Info("removing a former server from the consul service", "node", m.Name, "reason", "it is not a Raft peer")
 	if _, err := rc.node.Apply(ctx, &catalog.Deregister{Node: m.Name, ServiceID: consulService}); err != nil && ctx.Err() == nil {
 		rc.log.Warn("failed to remove a former server from the consul service", "node", m.Name, "error", err)
 	}
 }
 
-func (rc *reconciler) deregister(ctx context.Context, node string) {
-	if catalog.FindNode(rc.node.DB().ReadUnwatched(), node) == nil {
+// The reasons for deregistering a member.
+const (
+	memberLeft    = "its agent left the cluster, or was forced to leave"
+	memberUnknown = "gossip does not list it: it was failed for longer than reconnect_timeout, was pruned, or did not rejoin after a restore"
+)
+
+func (rc *reconciler) deregister(ctx context.Context, node, reason string) {
+	tx := rc.node.DB().ReadUnwatched()
+	if catalog.FindNode(tx, node) == nil {
 		return
 	}
-	rc.log.Info("member left, deregistering it from the catalog", "node", node)
+	rc.log.Info("member left, deregistering it from the catalog", "node", node, "reason", reason, "instances", count(catalog.InstancesOn(tx, node)))
 	if _, err := rc.node.Apply(ctx, &catalog.Deregister{Node: node}); err != nil && ctx.Err() == nil {
 		rc.log.Warn("failed to remove a member from the catalog", "node", node, "error", err)
 	}

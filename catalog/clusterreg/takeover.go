@@ -41,11 +41,16 @@ func (s *Service) takeOver(ctx context.Context, tx *state.Tx, r *Register, holde
 	if err != nil {
 		return err
 	}
-	if !atomic {
-		return s.takeOverInTwoSteps(ctx, tx, r, holder, critical)
+	if atomic {
+		r.Takeover = &CheckVersion{CheckID: critical.CheckID, ModifyIndex: critical.ModifyIndex}
+		_, err = s.Log.Apply(ctx, r)
+	} else {
+		err = s.takeOverInTwoSteps(ctx, tx, r, holder, critical)
 	}
-	r.Takeover = &CheckVersion{CheckID: critical.CheckID, ModifyIndex: critical.ModifyIndex}
-	_, err = s.Log.Apply(ctx, r)
+	if err == nil {
+		s.Duplicates.Logger.Info("replaced a service instance", "node", Node, "id", holder.ID, "address", holder.Address,
+			"reason", "check "+critical.CheckID+" was critical, and "+r.Instance.Address+" registered the same ID")
+	}
 	return err
 }
 

@@ -182,7 +182,8 @@ func (s *Service) planPrune(tx *state.Tx) (*Change, error) {
 	for _, h := range departed[:min(len(departed)-maxDeparted, pruneBatch)] {
 		change.DeleteHosts = append(change.DeleteHosts, h.Node)
 	}
-	s.cfg.Logger.Info("pruning the records and tokens of departed hosts", "hosts", len(change.DeleteHosts))
+	s.cfg.Logger.Info("pruning the records and tokens of departed hosts", "hosts", len(change.DeleteHosts),
+		"reason", fmt.Sprintf("more than %d client agents have left or were reaped", maxDeparted))
 	return change, nil
 }
 

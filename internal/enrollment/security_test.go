@@ -209,6 +209,7 @@ func TestOnlyTheOldestDepartedClientsArePruned(t *testing.T) {
 		time.Sleep(pruneInterval + time.Second)
 		hosts := count(Hosts.All(f.tx()))
 		f.check(hosts == maxDeparted+2 && !f.hasToken(gone.AgentToken), "%d hosts remain", hosts)
+		f.check(strings.Contains(f.logged.String(), "client agents have left or were reaped"), "the log has no reason")
 	})
 }
 

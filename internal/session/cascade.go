@@ -16,16 +16,22 @@ func Cascade(tx *state.Tx, event any) {
 		}
 	case catalog.NodeRemoved:
 		coordinate.Remove(tx, e.Node)
-		invalidateAll(tx, "node", state.FoldKey(e.Node))
+		invalidateAll(tx, "node", state.FoldKey(e.Node), nodeRemoved)
 	case catalog.CheckRemoved:
-		invalidateAll(tx, "check", state.FoldKey(e.Node, e.CheckID))
+		reason := nodeRemoved // a node's checks are removed before it
+		if catalog.HasNode(tx, e.Node) {
+			reason = "check " + e.CheckID + " was deregistered"
+		}
+		invalidateAll(tx, "check", state.FoldKey(e.Node, e.CheckID), reason)
 	case catalog.CheckCritical:
-		invalidateAll(tx, "check", state.FoldKey(e.Node, e.CheckID))
+		invalidateAll(tx, "check", state.FoldKey(e.Node, e.CheckID), "check "+e.CheckID+" became critical")
 	}
 }
 
-func invalidateAll(tx *state.Tx, index, key string) {
+const nodeRemoved = "its node was deregistered or renamed"
+
+func invalidateAll(tx *state.Tx, index, key, reason string) {
 	for s := range Sessions.Each(tx, index, key) {
-		Remove(tx, s.ID)
+		remove(tx, s.ID, reason)
 	}
 }

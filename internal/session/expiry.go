@@ -8,6 +8,7 @@ import (
 	"lictor/internal/expiry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/state"
+	"lictor/kv"
 )
 
 // Expiry invalidates sessions that are not renewed in time. Deadlines exist only in the leader's memory, and a new leader or an outage
@@ -17,14 +18,15 @@ type Expiry struct {
 	logger         *slog.Logger
 	invalidateTime *telemetry.Sample // session_ttl.invalidate
 	queue          *expiry.Queue
+	expired        func(Invalidated)
 }
 
 // graceFactor is the number of TTLs that a session survives without renewal.
 const graceFactor = 2
 
-// NewExpiry returns an Expiry that is idle until Run is called.
-func NewExpiry(log state.Log, logger *slog.Logger, metrics *telemetry.Registry) *Expiry {
-	e := &Expiry{log: log, logger: logger, invalidateTime: metrics.Sample("session_ttl.invalidate")}
+// NewExpiry returns an Expiry that is idle until Run is called. It passes each session to expired after invalidating it.
+func NewExpiry(log state.Log, logger *slog.Logger, metrics *telemetry.Registry, expired func(Invalidated)) *Expiry {
+	e := &Expiry{log: log, logger: logger, expired: expired, invalidateTime: metrics.Sample("session_ttl.invalidate")}
 	e.queue = expiry.New(expiry.Hooks{Load: e.load, Confirm: expiry.Leadership(log), Due: e.due, Expire: e.expire}, logger.With("ttls", "sessions"))
 	metrics.GaugeFunc("session_ttl.active", func() float64 { return float64(e.queue.Len()) })
 	return e
@@ -57,7 +59,7 @@ func (e *Expiry) due(i expiry.Item) bool {
 }
 
 func (e *Expiry) expire(ctx context.Context, items []expiry.Item) error {
-	d := &Destroy{}
+	d, before := &Destroy{}, e.log.DB().ReadUnwatched()
 	for _, i := range items {
 		d.IDs = append(d.IDs, i.Name)
 	}
@@ -65,6 +67,11 @@ func (e *Expiry) expire(ctx context.Context, items []expiry.Item) error {
 	_, err := e.log.Apply(ctx, d)
 	if err != nil && ctx.Err() == nil {
 		e.logger.Warn("failed to invalidate expired sessions", "sessions", len(items), "error", err)
+	}
+	for _, id := range d.IDs {
+		if s := Find(before, id); s != nil && err == nil {
+			e.expired(s.invalidated(kv.HeldBy(before, id), "it was not renewed within its TTL of "+s.TTL))
+		}
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 )
 
 //go:generate go tool msgp -o session_gen.go -tests=false -io=false
+//msgp:ignore Invalidated
 
 // A Session ties locks to the health of a node and its checks. The API and the state store use the same type.
 type Session struct {
@@ -131,7 +132,9 @@ func Find(tx *state.Tx, id string) *Session {
 }
 
 // Remove invalidates a session, if it exists. It unlocks or deletes the session's keys and emits Invalidated.
-func Remove(tx *state.Tx, id string) {
+func Remove(tx *state.Tx, id string) { remove(tx, id, "") }
+
+func remove(tx *state.Tx, id, reason string) {
 	s := Find(tx, id)
 	if s == nil {
 		return
@@ -146,12 +149,17 @@ func Remove(tx *state.Tx, id string) {
 	}
 	Sessions.Delete(tx, s)
 	failChecks(tx, s)
-	tx.Emit(Invalidated{ID: s.ID, Keys: keys, LockDelay: s.LockDelay})
+	tx.Emit(s.invalidated(keys, reason))
+}
+
+func (s *Session) invalidated(keys []string, reason string) Invalidated {
+	return Invalidated{ID: s.ID, Node: s.Node, Behavior: s.Behavior, Keys: keys, LockDelay: s.LockDelay, Reason: reason}
 }
 
 // Invalidated is the event for a removed session. Keys lists the keys that it had locked.
 type Invalidated struct {
-	ID        string
-	Keys      []string
-	LockDelay time.Duration
+	ID, Node, Behavior string
+	Keys               []string
+	LockDelay          time.Duration
+	Reason             string // for the log; "" if the command named the session
 }

@@ -39,6 +39,7 @@ type datacenter struct {
 	name    string
 	log     *state.Local
 	manager *Manager
+	logged  strings.Builder // read it only after stop
 	stop    func()
 	cluster string                        // cluster ID; guarded by federation.mu
 	permits func(acl.Access, string) bool // permissions of every token; guarded by federation.mu
@@ -100,7 +101,7 @@ func newFederation(t testing.TB, names string) *federation {
 // replicate starts a new Manager with these feeds, as a new leader would. The caller must call stop.
 func (s *datacenter) replicate(feeds ...Feed) {
 	s.stop()
-	m := NewManager(Config{Log: s.log, Datacenter: s.name, Logger: slog.New(slog.DiscardHandler), Stream: s.stream,
+	m := NewManager(Config{Log: s.log, Datacenter: s.name, Logger: slog.New(slog.NewTextHandler(&s.logged, nil)), Stream: s.stream,
 		CheckOrigin: func(context.Context, replicator.Source, *replicator.Origin) error { return nil },
 		Resolve:     func(context.Context, string) (acl.Authorizer, error) { return fakeAuthorizer{acl.AllowAll(), s}, nil }})
 	m.Configure(feeds)

@@ -77,6 +77,12 @@ func TestLocalWritesAreOverwritten(t *testing.T) {
 		b.waitForKeys("g/a=4", "g/mine=3")
 		time.Sleep(2 * time.Hour)
 		b.waitForKeys("g/a=4", "g/b=2")
+		a.remove("g/b", false) // not this datacenter's decision
+		b.waitForKeys("g/a=4")
+		b.stop()
+		if log := b.logged.String(); strings.Count(log, "deleted keys") != 1 || !strings.Contains(log, `count=1 reason="a full sync did not find them`) {
+			t.Errorf("logged %s", log)
+		}
 	})
 }
 

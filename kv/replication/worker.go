@@ -54,6 +54,7 @@ type worker struct {
 	progress     Progress  // ahead of stored if the latest pages needed no write
 	storedAt     time.Time // when stored was read or written
 	nextFullSync time.Time // when all keys are compared again
+	comparing    bool      // the current page belongs to a full sync
 	caughtUp     bool      // the current stream has been in sync at least once
 }
 
@@ -173,6 +174,7 @@ func (w *worker) handlePage(ctx context.Context, p *Page) error {
 		return err
 	}
 	w.status.setSourceIndex(p.Index)
+	w.comparing = p.Full
 	next := w.progress
 	if !slices.Equal(next.Upstream, p.Upstream) {
 		next.Upstream = p.Upstream
@@ -350,5 +352,8 @@ func (w *worker) write(ctx context.Context, next Progress, ops []Op, size int) e
 	w.status.recordBatch(&next, len(ops)-deleted, deleted)
 	w.Counts.Written.Add(float64(len(ops) - deleted))
 	w.Counts.Deleted.Add(float64(deleted))
+	if w.comparing && deleted > 0 {
+		w.logger.Info("KV replication deleted keys", "count", deleted, "reason", "a full sync did not find them in the source datacenter")
+	}
 	return nil
 }

@@ -82,8 +82,12 @@ func (m *Manager) execute(ctx context.Context, h *hello) string {
 	default:
 		return denied
 	}
+	p := peering.Find(m.read(), h.PeerID)
 	switch _, err := m.Log.Apply(ctx, command); {
 	case err == nil:
+		if h.Operation == opTerminate && p != nil {
+			m.Logger.Info("peer has deleted the peering", "peer", p.Name)
+		}
 		return accepted
 	case errors.Is(err, peering.ErrInvalidToken), errors.Is(err, peering.ErrSuperseded):
 		return denied

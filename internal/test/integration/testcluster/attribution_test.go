@@ -45,7 +45,9 @@ func TestDestructiveOperationsAreLogged(t *testing.T) {
 			n.putOK(fmt.Sprintf("/v1/kv/%d/%d", i%2, i), "v")
 			n.putOK("/v1/catalog/register", fmt.Sprintf(`{"Node": "n%d", "Address": "192.0.2.7", "Service": {"Service": "s%d"}}`, i%2, i))
 		}
+		id := n.session("")
 		saved := n.Get("/v1/snapshot")
+		n.putOK("/v1/session/destroy/"+id, "")
 		n.expectResponse("DELETE /v1/kv/0/?recurse&"+withToken, "", 200, "true")
 		n.putOK("/v1/txn?"+withToken, `[{"KV": {"Verb": "delete-tree", "Key": "1/"}}]`)
 		n.putOK("/v1/catalog/deregister?"+withToken, `{"Node": "n0"}`)
@@ -56,7 +58,7 @@ func TestDestructiveOperationsAreLogged(t *testing.T) {
 		n.putOK("/v1/snapshot?"+withToken, saved)
 		log := c.Leader().log.String()
 		for _, want := range []string{`deleted keys recursively: prefix=0/ .*count=12`, `deleted keys recursively: prefix=1/ .*count=12`,
-			`deregistered a node .*node=n0 count=12`, `deregistered many .*count=12`, `restored a snapshot: keys=24 previous_keys=0 .*`} {
+			`deregistered a node .*node=n0 count=12`, `deregistered many .*count=12`, `restored a snapshot: keys=24 previous_keys=0 .* sessions=1 previous_sessions=0`} {
 			if !regexp.MustCompile(want + ` accessor=` + accessor + ` source=192.0.2.1`).MatchString(log) {
 				t.Errorf("the leader did not log %q", want)
 			}

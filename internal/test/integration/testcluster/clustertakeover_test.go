@@ -53,6 +53,7 @@ func TestReturningInstanceGetsItsID(t *testing.T) {
 		id := decodeJSON[session.Session](c, n.Request("PUT", "/v1/session/create", `{"Checks": ["leader"]}`).Body).ID
 		c.Eventually("the instance expires", func() bool { return strings.Contains(n.Get("/v1/health/checks/web"), "TTL expired") })
 		n.putOK("/v1/agent/service/register", webAt("10.9.0.4", `"TTL": "10s"`))
+		c.awaitLogged(`replaced a service instance: .*id=web-1 address=10.9.0.3 reason="check service:web-1 was critical, and 10.9.0.4 registered`)
 		n.putOK(heartbeat, "")
 		n.expectResponse("GET /v1/agent/health/service/id/web-1", "", 503, "10.9.0.4")
 		n.expectResponse("PUT /v1/session/renew/"+id, "", 404, "")

@@ -200,6 +200,7 @@ func TestRetiringAFailedDatacenterDropsItsServers(t *testing.T) {
 		dc1.Sleep(5 * time.Minute) // failure detection is slow with half of the members gone
 		dc1.operate("PUT", "/datacenter/retire", `{"Name": "dc2"}`)
 		dc1.operate("PUT", "/rotate-wan-key", "")
+		dc1.awaitLogged(`dropping a failed server from the WAN pool: server=dc2-.* reason="its datacenter was retired`)
 		dc1.Sleep(time.Minute)
 		for _, n := range dc1.servers() {
 			const path = "/v1/agent/members?wan=1"

@@ -93,6 +93,8 @@ func TestEvictionOutlastsRestoreAndElection(t *testing.T) {
 		if c.Sleep(time.Second); strings.Contains(c.Leader().Get("/v1/catalog/nodes"), n.NodeID) {
 			c.Error("the restore has brought back the node")
 		}
+		c.awaitLogged(`deregistering a node from the catalog: node=` + n.Name + ` reason="the host was removed`)
+		c.awaitLogged(`removing a server from the Raft configuration: node=` + n.Name + ` reason="the host was removed`)
 		registration := fmt.Sprintf(`{"Node": %q, "ID": %q, "Address": %q}`, n.Name, n.NodeID, n.Addr)
 		c.Leader().expectResponse("PUT /v1/catalog/register", registration, http.StatusConflict, "was removed")
 		for _, other := range c.Running() {

@@ -84,6 +84,7 @@ func TestRenamedAgentKeepsItsNode(t *testing.T) {
 			return strings.Contains(c.Leader().Get("/v1/catalog/nodes"), `"Node":"`+name+`"`)
 		}
 		c.Eventually("the node has the new name", func() bool { return node("a1") && !node("c1") })
+		c.awaitLogged(`deregistered a renamed node .*node=c1 reason="its node ID was registered under the name a1" count=0`)
 		for range 180 {
 			if c.Sleep(time.Second); !node("a1") {
 				t.Fatal("the renamed node was deregistered")
@@ -149,7 +150,9 @@ func TestForcedServerLeavesBothPools(t *testing.T) {
 			for _, pool := range pools {
 				c.Eventually("the server has left", func() bool { return !failed(pool) })
 			}
+			c.awaitLogged(`member left, .*node=` + dead.Name + ` reason="its agent left the cluster, or was forced to leave" instances=1`)
 		}
+		c.awaitLogged(`forcing a failed server to leave the WAN pool: .*reason="it has left the LAN pool"`)
 	})
 }
 
@@ -227,5 +230,6 @@ func TestRestartedServerKeepsLiveNodes(t *testing.T) {
 			t.Error("the session of a live node was invalidated")
 		}
 		c.Eventually("c2 is marked failed", func() bool { return strings.Contains(server.Get("/v1/health/node/c2"), `"critical"`) })
+		c.awaitLogged(`marking a node as failed: node=c2 reason="its agent has not rejoined`)
 	})
 }

@@ -143,6 +143,7 @@ func TestPeeringDeletionReachesAnUnreachablePeer(t *testing.T) {
 			to.awaitPeering(peering.Failing)
 			a.Heal()
 			to.awaitPeering(peering.Terminated)
+			to.awaitLogged(`peer has deleted the peering: peer=far`)
 			to.awaitImported()
 		}
 	})

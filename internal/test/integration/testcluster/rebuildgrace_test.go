@@ -19,6 +19,7 @@ func TestRebuildWaitsForClientsWithTheOldGossipKey(t *testing.T) {
 		if c.Sleep(time.Second); strings.Contains(s.Get("/v1/catalog/service/consul"), lost.NodeID) {
 			c.Error("the consul service lists the lost server")
 		}
+		c.awaitLogged(`removing a former server from the consul service: node=s1 reason="it is not a Raft peer"`)
 		passing := func(n *Node) bool { return strings.Contains(s.Get("/v1/health/node/"+n.Name), `"passing"`) }
 		for _, n := range []*Node{early, late} {
 			n.Settings = c.defaultToken() + fmt.Sprintf(" enrollment { server_addresses = [%q] }", s.Addr)
