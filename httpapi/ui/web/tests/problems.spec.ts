@@ -1,8 +1,21 @@
-import type { Page } from '@playwright/test';
-import { Agent } from './support/agent';
+import type { Locator, Page } from '@playwright/test';
+import { Agent, rootToken } from './support/agent';
 import { audit, auditNarrow, expect, markup, test } from './support/fixtures';
 
 const problems = (page: Page) => page.getByRole('region', { name: 'Problems on' });
+
+const banner = (page: Page) => page.locator('.outage');
+const problemsLink = (page: Page) => page.getByRole('main').getByRole('link', { name: /needs? action/ });
+const overviewLink = (page: Page) => page.getByRole('navigation', { name: 'Sections' }).getByRole('link', { name: 'Overview' });
+
+/** --critical in the light theme. */
+const red = 'rgb(176, 30, 40)';
+
+/** Returns the texts of the red elements in `parent`. */
+const redTexts = (parent: Locator) =>
+  parent
+    .locator('*')
+    .evaluateAll((all, red) => all.filter((e) => getComputedStyle(e).color === red).map((e) => e.textContent), red);
 
 const problem = (Code: string, fields: object = {}) => ({
   Code,
@@ -13,6 +26,7 @@ const problem = (Code: string, fields: object = {}) => ({
   Last: '2026-01-02T03:05:05Z',
   Count: 12,
   Persistent: true,
+  NeedsAction: true,
   ...fields,
 });
 
@@ -38,20 +52,106 @@ test('root causes come first, text stays text, and the list goes with its cause'
   await expect(problems(page)).toHaveCount(0);
 });
 
-test('a token without agent:read sees neither problems nor an error', async ({ page, open, agent }) => {
-  const response = page.waitForResponse('**/v1/agent/problems*');
+test('each code appears once with one error on each line, and only titles that need action are red', async ({ page, open }) => {
+  const json = [
+    problem('harmless', { NeedsAction: false, Error: 'a * b' }),
+    problem('recent', { Persistent: false }),
+    problem('shared', { Subject: 'one', Persistent: false }),
+    problem('shared', { Subject: 'two', Error: '2 errors occurred: * first * second 1 error occurred: * third' }),
+    problem('effect', { CausedBy: 'shared' }),
+  ];
+  await page.route('**/v1/agent/problems*', (route) => route.fulfill({ json }));
+  await open('/ui/dc1/overview');
+  await expect(problems(page).getByRole('listitem')).toHaveText([
+    'one: error of shared',
+    'two: first',
+    'two: second',
+    'two: third',
+    'a * b',
+    'error of recent',
+  ]);
+  await expect(page.getByText('Advice for shared')).toHaveCount(1);
+  await expect(problems(page)).toContainText('shared, needs action, 24 times');
+  expect(await redTexts(problems(page))).toEqual(['Summary of shared']);
+  await expect(overviewLink(page)).toHaveText('Overview1');
+});
+
+test('every page leads to the panel while a problem needs action', async ({ page, open }) => {
+  const others = [
+    problem('harmless', { NeedsAction: false }),
+    problem('recent', { Persistent: false }),
+    problem('effect', { CausedBy: 'recent' }),
+  ];
+  let json = [problem('first'), problem('second'), ...others];
+  await page.route('**/v1/agent/problems*', (route) => route.fulfill({ json }));
+  await page.setViewportSize({ width: 375, height: 667 });
+  for (const path of ['', 'dc1/kv', 'dc1/nothing', 'unknown/nodes']) {
+    await open(`/ui/${path}`);
+    await expect(problemsLink(page)).toHaveText('2 problems on client-1 need action');
+    await expect(problemsLink(page)).toBeInViewport();
+    await problemsLink(page).click();
+    await expect(problems(page).getByText('Summary of first')).toBeInViewport();
+    await expect(problemsLink(page)).toHaveCount(0);
+  }
+  await page.setViewportSize({ width: 1280, height: 800 });
+  await open('/ui/dc1/nodes');
+  await expect(overviewLink(page)).toHaveText('Overview2');
+  await audit(page, 'problems-link');
+  await auditNarrow(page, 'problems-link');
+  json = others;
+  await expect(problemsLink(page)).toHaveCount(0);
+  await expect(overviewLink(page)).toHaveText('Overview');
+});
+
+test('a lost quorum is red and precedes the problems, also on a phone', async ({ page, open }) => {
+  const config = { server: true, bootstrap_expect: 2, performance: { raft_multiplier: 2 } };
+  const first = await Agent.start('quorum-1', config);
+  const second = await Agent.start('quorum-2', { ...config, retry_join: [first.lan] });
+  try {
+    await first.waitForNodes(2);
+    await second.stop();
+    await page.setViewportSize({ width: 375, height: 667 });
+    await open(`${first.url}/ui/`);
+    await expect(banner(page)).toContainText('Datacenter dc1 has no leader');
+    await banner(page)
+      .getByRole('link', { name: /needs? action/ })
+      .click({ timeout: 75_000 });
+    await expect(problems(page)).toContainText('needs action');
+    await expect(page.getByRole('main')).toContainText(/^Datacenter dc1 has no leader/);
+    await expect(banner(page)).toHaveCSS('color', red);
+    await expect(banner(page)).toBeInViewport({ ratio: 1 });
+  } finally {
+    await Promise.all([first.stop(), second.stop()]);
+  }
+});
+
+test('after a 403, the page shows no error and stops asking until the token changes', async ({ page, open, agent }) => {
+  const statuses: number[] = [];
+  page.on('response', (response) => response.url().includes('/v1/agent/problems') && statuses.push(response.status()));
   await open('/ui/dc1/overview', await agent.tokenWith('operator = "read"'));
-  expect((await response).status()).toBe(403);
   await expect(page.getByRole('table', { name: 'Servers' })).toContainText('server-1');
   await expect(problems(page)).toHaveCount(0);
   await expect(page.getByRole('alert')).toHaveCount(0);
+  await page.getByRole('navigation', { name: 'Sections' }).getByRole('link', { name: 'Nodes' }).click();
+  await page.evaluate(() => document.dispatchEvent(new Event('visibilitychange')));
+  // The leader is polled as often as the problems.
+  for (let polls = 0; polls < 3; polls++) await page.waitForResponse('**/v1/status/leader');
+  expect(statuses).toEqual([403]);
+
+  const account = page.getByRole('region', { name: 'Account' });
+  await account.getByRole('button', { name: 'Log out' }).click();
+  await expect.poll(() => statuses).toEqual([403, 403]);
+  await account.getByRole('button', { name: 'Log in' }).click();
+  await page.getByLabel('ACL token').fill(rootToken);
+  await page.keyboard.press('Enter');
+  await expect.poll(() => statuses.slice(0, 4)).toEqual([403, 403, 200, 200]);
 });
 
 for (const [role, config] of [
   ['client', {}],
   ['server', { server: true, bootstrap_expect: 3 }],
 ] as const) {
-  test(`a ${role} with the wrong gossip key shows its error above the outage banner`, async ({ page, open }) => {
+  test(`a ${role} with the wrong gossip key shows its error below the outage banner`, async ({ page, open }) => {
     // The shared cluster would list the refused peer during later tests.
     const target = await Agent.start(`no-key-${role}`);
     const outsider = await Agent.start(`wrong-key-${role}`, {
@@ -64,7 +164,9 @@ for (const [role, config] of [
       await open(`${outsider.url}/ui/dc1/overview`, 'recovery');
       await expect(problems(page)).toContainText('join_failed');
       await expect(page.getByRole('alert')).toContainText(/unreachable|no leader/);
-      await expect(page.getByRole('main')).toContainText(new RegExp(`^Problems on wrong-key-${role}Cannot join`));
+      await expect(banner(page)).toHaveCSS('color', red);
+      await expect(page.getByRole('main')).toContainText(new RegExp(`find the cause.Problems on wrong-key-${role}Cannot join`));
+      await expect(problems(page)).not.toContainText('occurred');
       await audit(page, `problems-${role}`);
     } finally {
       await Promise.all([outsider.stop(), target.stop()]);

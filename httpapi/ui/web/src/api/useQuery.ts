@@ -27,6 +27,8 @@ export interface QueryOptions<T> {
   poll?: number;
   /** Turn a 404 into `data: null`. */
   optional?: boolean;
+  /** After a 403, send no request until the token changes. */
+  stopIfDenied?: boolean;
   /** Replaces JSON.parse. It must be the same function on every render. */
   parse?: (text: string) => T;
 }
@@ -59,7 +61,7 @@ async function read(url: string, optional: boolean | undefined, signal: AbortSig
 /** Reads a JSON endpoint. A null path sends no request. */
 export function useQuery<T>(
   path: string | null,
-  { params, blocking, main, poll, optional, parse = JSON.parse }: QueryOptions<T> = {},
+  { params, blocking, main, poll, optional, stopIfDenied, parse = JSON.parse }: QueryOptions<T> = {},
 ): Query<T> & { reload: () => void } {
   const url = path && withParams(path, params);
   const [state, setState] = useState<Query<T> & { url?: string }>({});
@@ -86,10 +88,9 @@ export function useQuery<T>(
           await sleep(pollInterval(result.text.length) - (poll ?? minBlockingInterval), AbortSignal.any([signal, refresh]));
       }
     };
-    return runWhileVisible(main ? (signal) => holdForStream(() => follow(signal)) : follow, (error) =>
-      setState((last) => failed(last, url, error)),
-    );
-  }, [url, blocking, main, poll, optional, parse, reloads]);
+    const onError = (error: APIError) => setState((last) => failed(last, url, error));
+    return runWhileVisible(main ? (signal) => holdForStream(() => follow(signal)) : follow, onError, stopIfDenied);
+  }, [url, blocking, main, poll, optional, stopIfDenied, parse, reloads]);
   return { ...(state.url === url ? state : {}), reload: () => setReloads((n) => n + 1) };
 }
 

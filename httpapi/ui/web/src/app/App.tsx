@@ -8,7 +8,7 @@ import { pageLoaders } from '../pages';
 import { ClusterStatus } from './ClusterStatus';
 import { ErrorBoundary } from './ErrorBoundary';
 import { pageKey } from './pageKey';
-import { Problems } from './Problems';
+import { Problems, ProblemsLink, useProblems } from './Problems';
 import { route } from './router';
 import { sections, type SectionName } from './sections';
 import { Sidebar } from './Sidebar';
@@ -21,13 +21,17 @@ export function App() {
   const { dc, section: name, path } = route.value;
   const section = sections.find((s) => s.name === name)?.name;
   const datacenters = useQuery<string[]>('/v1/catalog/datacenters', { poll: 15_000 }).data;
+  // This request precedes those of the page, which can use up the browser's connections while they wait for a leader.
+  const problems = useProblems();
+  const needAction = problems.filter((group) => group.needsAction).length;
+  const problemsLink = needAction > 0 && section !== 'overview' && <ProblemsLink total={needAction} />;
   return (
     <>
-      <Sidebar datacenters={datacenters} />
+      <Sidebar datacenters={datacenters} needAction={needAction} />
       <main id="main" tabIndex={-1}>
-        <WarningHost />
-        {section === 'overview' && <Problems />}
-        <ClusterStatus key={dc} datacenters={datacenters}>
+        <ClusterStatus key={dc} datacenters={datacenters} problemsLink={problemsLink}>
+          <WarningHost />
+          {section === 'overview' && <Problems groups={problems} />}
           <ErrorBoundary>
             {/* The key discards page state when the datacenter or the user changes. */}
             {section ? <SectionPage key={`${dc}/${name}/${pageKey.value}`} section={section} path={path} /> : <NotFound />}

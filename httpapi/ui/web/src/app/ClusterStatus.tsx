@@ -10,7 +10,7 @@ import { settings } from './settings';
 function describeOutage({ data, error, updated }: Query<string>, dc: string) {
   const age = updated ? `This page was last updated on ${formatTime(updated)}.` : 'Data may be out of date.';
   if (error && [0, 502, 504].includes(error.status))
-    return { title: `Agent ${settings.Node} is unreachable`, age, advice: error.message };
+    return { title: `Agent ${settings.Node} is unreachable`, age, advice: error.message, tone: 'warning' };
   const advice = (
     <>
       Run <code>lictor troubleshoot leader</code> in {dc} to find the cause.
@@ -21,8 +21,15 @@ function describeOutage({ data, error, updated }: Query<string>, dc: string) {
     return { title: `Datacenter ${dc} has no leader`, age: 'This page shows stale data, which may be out of date.', advice };
 }
 
+interface Props {
+  datacenters?: string[];
+  /** Shown in the banner, or in its place if there is no outage. */
+  problemsLink: ComponentChildren;
+  children: ComponentChildren;
+}
+
 /** Explains an outage above the page. The page stays mounted, so that unsaved input survives. */
-export function ClusterStatus({ datacenters, children }: { datacenters?: string[]; children: ComponentChildren }) {
+export function ClusterStatus({ datacenters, problemsLink, children }: Props) {
   const { dc, section } = route.value;
   const leader = useQuery<string>('/v1/status/leader', { poll: 3000 });
   const unknown = leader.data === undefined && dc !== settings.Datacenter && datacenters?.includes(dc) === false;
@@ -32,9 +39,11 @@ export function ClusterStatus({ datacenters, children }: { datacenters?: string[
     leaderless.value = noLeader;
     return () => void (leaderless.value = false);
   }, [noLeader]);
+  const problemsNotice = problemsLink && <p class="notice critical problems">{problemsLink}</p>;
   if (unknown) {
     return (
       <div class="stack">
+        {problemsNotice}
         <h1>Unknown datacenter</h1>
         <Empty title={`This agent knows no datacenter named ${dc}`}>
           Check the address and WAN federation, or <a href={hrefIn(settings.Datacenter, section)}>go to {settings.Datacenter}</a>.
@@ -44,13 +53,16 @@ export function ClusterStatus({ datacenters, children }: { datacenters?: string[
   }
   return (
     <>
-      {outage && (
-        <div class="notice warning outage" role="alert">
+      {outage ? (
+        <div class={`notice outage ${outage.tone ?? 'critical'}`} role="alert">
           <strong>{outage.title}</strong>
           <p>
             {outage.age} Changes cannot be saved. The page retries automatically. {outage.advice}
           </p>
+          {problemsLink}
         </div>
+      ) : (
+        problemsNotice
       )}
       {children}
     </>

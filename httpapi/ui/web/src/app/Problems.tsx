@@ -1,5 +1,6 @@
 import { useQuery } from '../api/useQuery';
 import { count, formatTime } from '../components/format';
+import { hrefIn } from './router';
 import { settings } from './settings';
 
 interface Problem {
@@ -12,56 +13,83 @@ interface Problem {
   Last: string;
   Count: number;
   Persistent: boolean;
+  NeedsAction: boolean;
   /** The code of another listed problem that explains this one. */
   CausedBy?: string;
 }
 
-const key = (problem: Problem) => `${problem.Code}\n${problem.Subject ?? ''}`;
+/** The problems that share a code. `needsAction` is the condition of the alert LictorAgentProblem. */
+export type ProblemGroup = Problem & { subjects: Problem[]; needsAction: boolean };
 
-function Entry({ problem }: { problem: Problem }) {
-  const { Code, Summary, Subject, Advice, Since, Last, Count } = problem;
-  const title = Summary.charAt(0).toUpperCase() + Summary.slice(1);
+/** Polls the problems of the agent that serves the UI. Those that need action come first. It returns none if the request fails. */
+export function useProblems(): ProblemGroup[] {
+  const { data, error } = useQuery<Problem[]>('/v1/agent/problems', { poll: 3000, stopIfDenied: true });
+  if (error || !data) return [];
+  return data
+    .filter((problem) => problem === data.find(({ Code }) => Code === problem.Code))
+    .map((first) => {
+      const subjects = data.filter(({ Code }) => Code === first.Code);
+      return { ...first, subjects, needsAction: subjects.some((p) => p.NeedsAction && p.Persistent && !p.CausedBy) };
+    })
+    .sort((a, b) => Number(b.needsAction) - Number(a.needsAction));
+}
+
+/** Splits lists of the form "2 errors occurred: * first * second", which the agent has put on one line. */
+const errorLines = (text: string) =>
+  /errors? occurred: \* /.test(text) ? text.split(/ ?\d+ errors? occurred: \* | \* /).filter(Boolean) : [text];
+
+function Entry({ group }: { group: ProblemGroup }) {
+  const { Code, Summary, Advice, CausedBy, subjects, needsAction } = group;
+  const failures = subjects.reduce((sum, { Count }) => sum + Count, 0);
+  const since = formatTime(Math.min(...subjects.map(({ Since }) => Date.parse(Since))));
+  const last = formatTime(Math.max(...subjects.map(({ Last }) => Date.parse(Last))));
   return (
     <div>
-      <strong>{Subject ? `${title} (${Subject})` : title}</strong>
-      <p>
-        <code>{problem.Error}</code>
-      </p>
-      {!problem.CausedBy && <p>{Advice}</p>}
+      <strong class={needsAction ? 'needs-action' : undefined}>{Summary.charAt(0).toUpperCase() + Summary.slice(1)}</strong>
+      <ul>
+        {subjects.flatMap(({ Subject, Error }) =>
+          errorLines(Error).map((line, i) => (
+            <li key={`${Subject}/${i}`}>
+              {Subject && `${Subject}: `}
+              <code>{line}</code>
+            </li>
+          )),
+        )}
+      </ul>
+      {!CausedBy && <p>{Advice}</p>}
       <small>
-        <code>{Code}</code>, {Count > 1 ? `${count(Count, 'time')} since ${formatTime(Since)}, last` : 'once'} on{' '}
-        {formatTime(Last)}
+        <code>{Code}</code>, {needsAction && 'needs action, '}
+        {failures > 1 ? `${count(failures, 'time')} since ${since}, last` : 'once'} on {last}
       </small>
     </div>
   );
 }
 
-/**
- * Lists what keeps failing on the agent that serves the UI, root causes first. It shows nothing if the request fails.
- *
- * It is not part of the overview's module, so that it precedes the outage banner, and so that its request is sent before the
- * overview's requests use up the browser's connections while they wait for a leader.
- */
-export function Problems() {
-  const { data, error } = useQuery<Problem[]>('/v1/agent/problems', { poll: 3000 });
-  if (error || !data?.length) return null;
-  const causes = data.filter((problem) => !problem.CausedBy);
-  const effects = data.filter((problem) => problem.CausedBy);
+/** Lists what keeps failing on the agent. Problems that another one explains are collapsed. */
+export function Problems({ groups }: { groups: ProblemGroup[] }) {
+  if (!groups.length) return null;
+  const entry = (group: ProblemGroup) => <Entry key={group.Code} group={group} />;
+  const effects = groups.filter((group) => group.CausedBy);
   const title = `Problems on ${settings.Node}`;
   return (
-    <section class={`notice problems ${data.some((problem) => problem.Persistent) ? 'critical' : 'warning'}`} aria-label={title}>
-      <span>{title}</span>
-      {causes.map((problem) => (
-        <Entry key={key(problem)} problem={problem} />
-      ))}
+    <section class="card notice problems" aria-label={title}>
+      <span class="muted">{title}</span>
+      {groups.filter((group) => !group.CausedBy).map(entry)}
       {effects.length > 0 && (
         <details>
           <summary>{count(effects.length, 'resulting problem')}</summary>
-          {effects.map((problem) => (
-            <Entry key={key(problem)} problem={problem} />
-          ))}
+          {effects.map(entry)}
         </details>
       )}
     </section>
+  );
+}
+
+/** Leads to the panel from another page. `total` is the number of codes that need action. */
+export function ProblemsLink({ total }: { total: number }) {
+  return (
+    <a href={hrefIn(settings.Datacenter, 'overview')}>
+      {count(total, 'problem')} on {settings.Node} {total === 1 ? 'needs' : 'need'} action
+    </a>
   );
 }

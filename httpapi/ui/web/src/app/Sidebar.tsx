@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { Account } from '../auth/Account';
+import { Badge } from '../components/Badge';
 import { DatacenterSwitch } from './DatacenterSwitch';
 import { Icon } from './Icon';
 import icon from './icon.svg';
@@ -8,7 +9,8 @@ import { sections } from './sections';
 import { settings, uiBase } from './settings';
 import { ThemeSwitch } from './ThemeSwitch';
 
-export function Sidebar({ datacenters }: { datacenters?: string[] }) {
+/** `needAction` is the number of problem codes that need action. */
+export function Sidebar({ datacenters, needAction }: { datacenters?: string[]; needAction: number }) {
   // On narrow screens the menu stays open until the next navigation.
   const [openedAt, setOpenedAt] = useState<Route>();
   const open = openedAt === route.value;
@@ -38,6 +40,7 @@ export function Sidebar({ datacenters }: { datacenters?: string[] }) {
             <a key={name} href={href(name)} aria-current={name === route.value.section ? 'page' : undefined}>
               <Icon name={name} />
               {title}
+              {name === 'overview' && needAction > 0 && <Badge tone="critical">{needAction}</Badge>}
             </a>
           ))}
         </nav>

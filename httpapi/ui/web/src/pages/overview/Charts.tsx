@@ -19,7 +19,7 @@ const requestRate = ({ Samples }: Metrics) =>
   Samples.filter((s) => s.Name.endsWith('api.http')).reduce((sum, s) => sum + s.Count, 0) / metricsIntervalSeconds;
 
 export function Charts({ autopilot }: { autopilot: Query<AutopilotState> }) {
-  const metrics = useQuery<Metrics>('/v1/agent/metrics', { poll: metricsIntervalSeconds * 1000 });
+  const metrics = useQuery<Metrics>('/v1/agent/metrics', { poll: metricsIntervalSeconds * 1000, stopIfDenied: true });
   const heap = metrics.data?.Gauges.find((gauge) => gauge.Name.endsWith('runtime.alloc_bytes'));
   return (
     <div class="overview-tiles">

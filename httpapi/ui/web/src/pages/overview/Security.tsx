@@ -11,7 +11,7 @@ interface Finding {
 }
 
 export function Security() {
-  const query = useQuery<Finding[]>('/v1/agent/security', { poll: 60_000 });
+  const query = useQuery<Finding[]>('/v1/agent/security', { poll: 60_000, stopIfDenied: true });
   return (
     <QueryCard title={`Security findings on ${settings.Node}`} query={query} needs="agent:read">
       {(findings) =>
