@@ -19,6 +19,8 @@ e2e-conformance: build ## compare HTTP, DNS and CLI responses with recordings of
 	.ci/conformance '$(value RUN)'
 e2e-container: ## build the container image on stand-in bases and run it; needs root and the programs listed in .ci/container
 	.ci/container
+e2e-counterparts: build ## follow the manual with real programs, such as SeaweedFS, Keycloak, logrotate, Unbound and generated clients; needs Linux, root and what .ci/install and .ci/counterparts install
+	$(E2E) -parallel 3 -timeout 20m ./internal/test/e2e/counterparts
 e2e-crash: build ## kill -9 under load: 50 server kills, 200 leader kills, 30 kills in an encrypted cluster; full-disk tests
 	$(E2E) -timeout 30m ./internal/test/e2e/crash
 e2e-datacenters: build ## add, retire, promote and rebuild enrolled datacenters, and cut the WAN between them; needs what production needs, and TUN devices
