@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -105,7 +106,7 @@ func (s *Session) KeepAlive(ctx context.Context, r Renewal, lost func(error)) {
 	expiry := time.AfterFunc(time.Until(s.requested.Add(r.TTL)), func() {
 		cause := "the agent stopped answering, or this process was paused"
 		if err := failure.Load(); err != nil && *err != nil && !errors.Is(*err, context.DeadlineExceeded) {
-			cause = "requests to the agent fail: " + (*err).Error()
+			cause = "requests to the agent fail: " + strings.ReplaceAll((*err).Error(), s.ID, "ID") // the ID lets a reader release the lock
 		}
 		lost(fmt.Errorf("%w for %s: %s; see the agent's log", ErrNotRenewed, r.TTL, cause))
 	})
