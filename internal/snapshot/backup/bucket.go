@@ -250,7 +250,8 @@ func (b *Bucket) Rename(ctx context.Context, from, to string) error {
 	if err != nil {
 		return b.withHint(err)
 	}
-	source := minio.CopySrcOptions{Bucket: b.conf.Bucket, Object: b.key(from), MatchETag: sourceInfo.ETag}
+	// The source's name is unique, so the copy needs no MatchETag. SeaweedFS 4.18 rejects that for a multipart object.
+	source := minio.CopySrcOptions{Bucket: b.conf.Bucket, Object: b.key(from)}
 	target := minio.CopyDestOptions{Bucket: b.conf.Bucket, Object: b.key(to), Encryption: sse}
 	copied := minio.UploadInfo{}
 	if sourceInfo.Size > maxCopySize {
