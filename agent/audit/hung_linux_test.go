@@ -3,14 +3,18 @@ package audit
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 func TestReloadAbandonsSinkThatDoesNotOpen(t *testing.T) {
@@ -28,6 +32,33 @@ func TestReloadAbandonsSinkThatDoesNotOpen(t *testing.T) {
 	}
 	if reader, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0); err == nil { // releases the abandoned attempt
 		reader.Close()
+	}
+}
+
+// A named pipe without a reader takes the place of the deleted file, so that opening it again hangs.
+func TestHungReplacementOfDeletedFileDelaysRequestsOnce(t *testing.T) {
+	tier.Slow(t)
+	var lost atomic.Int64
+	l, path := New(Config{Log: slog.New(slog.DiscardHandler), Lost: func() { lost.Add(1) }}), filepath.Join(t.TempDir(), "audit.json")
+	if err := errors.Join(l.Reload(t.Context(), []Sink{file(path)}), os.Remove(path), syscall.Mkfifo(path, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	const excess = 100
+	began := time.Now()
+	for range queueSize + 1 + excess {
+		l.Record(HTTP, nil, Request{}, Response{})
+	}
+	if took := time.Since(began); took > excess*maxWait/4 || lost.Load() < excess {
+		t.Errorf("the requests took %s and lost %d records, want one wait of %s and %d lost", took, lost.Load(), maxWait, excess)
+	}
+	reader, err := os.OpenFile(path, os.O_RDWR, 0) // unlike O_RDONLY, it does not wait for a writer
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	go io.Copy(io.Discard, reader) // returns after Close
+	if err := l.Stop(); err != nil {
+		t.Error(err)
 	}
 }
 

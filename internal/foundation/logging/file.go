@@ -3,8 +3,12 @@ package logging
 import (
 	"io/fs"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"time"
 )
+
+const privateDirectoryMode = 0o700
 
 // FileConfig configures a File.
 type FileConfig struct {
@@ -21,16 +25,22 @@ type File struct{ out *rotatingFile }
 // OpenFile opens a file for appending, creating it and its directory if needed. The caller must close it.
 func OpenFile(c FileConfig) (*File, error) {
 	r := &rotatingFile{path: c.Path, mode: c.Mode, maxBytes: c.MaxBytes, maxAge: c.MaxAge, maxFiles: c.MaxFiles}
-	if err := r.init(0o700); err != nil {
+	if err := r.init(privateDirectoryMode); err != nil {
 		return nil, err
 	}
 	return &File{r}, nil
 }
 
-// Write appends a line. On failure it tries to truncate the partial line, and the next call reopens the file, so a temporarily full
-// disk does not require a restart.
+// Write appends a line. It first creates the file and its directory again if they were deleted. On failure it tries to truncate the
+// partial line, and the next call reopens the file, so a temporarily full disk does not require a restart.
 func (f *File) Write(line []byte) error {
 	r := f.out
+	if r.file != nil && !r.special && !hasCachedLink(r.file) {
+		r.closeIfDeleted()
+	}
+	if r.file == nil {
+		_ = os.MkdirAll(filepath.Dir(r.path), privateDirectoryMode) // if this fails, so does opening the file
+	}
 	err := r.write(line)
 	if err != nil && r.file != nil {
 		if !r.special && r.partial > 0 {

@@ -80,17 +80,6 @@ func TestUnusableLogDirectoryIsReportedOnceAndRetried(t *testing.T) {
 	})
 }
 
-func TestSeparateLogDoesNotCreateItsDirectoryAgain(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "audit")
-	f, err := logging.OpenFile(logging.FileConfig{Path: dir + "/a.json", Mode: 0o600, MaxBytes: 1})
-	must(t, err)
-	defer f.Close()
-	must(t, f.Write([]byte("first\n")), os.RemoveAll(dir))
-	if err := f.Write([]byte("second\n")); err == nil {
-		t.Error("the write succeeded")
-	}
-}
-
 // Opening a named pipe without a reader blocks, as on a hung mount.
 func TestLogFileThatHangsAtStartup(t *testing.T) {
 	tier.Slow(t)

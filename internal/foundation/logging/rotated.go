@@ -215,6 +215,14 @@ func (r *rotatingFile) close() error {
 	return err
 }
 
+// closeIfDeleted makes the next write open the path again if the open file was deleted.
+func (r *rotatingFile) closeIfDeleted() {
+	if r.isDeleted() {
+		_ = r.close() // its content is gone anyway
+		r.size = 0    // so that its successor is not rotated in its place
+	}
+}
+
 // nameParts returns the parts of a rotated file's path before and after the timestamp.
 func (r *rotatingFile) nameParts() (prefix, ext string) {
 	ext = filepath.Ext(r.path)

@@ -30,6 +30,7 @@ type host struct {
 	agent  *proccluster.Agent
 	others []*proccluster.Agent // the other servers of a cluster
 	dir    string
+	shares []*fuseServer
 
 	// All mocks share one self-signed certificate, which the agent trusts.
 	certPEM, keyPEM string

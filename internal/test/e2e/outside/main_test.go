@@ -35,13 +35,17 @@ func runRow(t *testing.T, r row) {
 		t.Skip("running a program as another user needs root")
 	}
 	if slices.Contains(r.faults, hungMount) || slices.Contains(r.faults, hungOpenFile) {
-		device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
-		if err != nil {
-			t.Skipf("a hung mount needs /dev/fuse: %v", err)
-		}
-		device.Close()
+		needFUSE(t)
 	}
 	if proccluster.Isolate(t) {
 		newScenario(t, r).run()
 	}
+}
+
+func needFUSE(t *testing.T) {
+	device, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
+	if err != nil {
+		t.Skipf("a hung mount needs /dev/fuse: %v", err)
+	}
+	device.Close()
 }

@@ -9,8 +9,10 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
+	"testing"
 	"time"
 
+	"lictor/internal/test/kit/proccluster"
 	"lictor/internal/test/kit/testport"
 )
 
@@ -101,6 +103,25 @@ func auditPipe(h *host, f fault) work {
 func auditFile(h *host, f fault) work {
 	dir, written := h.share()
 	return h.besideScriptCheck(h.audit(f, object{"type": "file", "path": dir + "/audit.json", "rotate_duration": "24h"}, written))
+}
+
+// NFS buffers writes, but not requests for attributes. If the check for deletion sent one, it would hang before a write does.
+func TestAuditRecordsRequestNoAttributes(t *testing.T) {
+	needFUSE(t)
+	if !proccluster.Isolate(t) {
+		return
+	}
+	h := newHost(t)
+	dir, written := h.share()
+	w := h.audit(hungOpenFile, object{"type": "file", "path": dir + "/audit.json"}, written)
+	h.must(h.agent.Start())
+	h.must(h.agent.WaitReady())
+	h.must(h.agent.Put("unrelated", "value"))
+	before := h.shares[0].getattrs.Load()
+	h.must(w.try())
+	if n := h.shares[0].getattrs.Load() - before; n > 0 {
+		t.Errorf("writing records caused %d requests for attributes", n)
+	}
 }
 
 // outputReader reads the agent's standard output and error from a pipe, and appends them to the agent's usual log.

@@ -29,6 +29,7 @@ func (h *host) share() (path string, written *counter) {
 	h.t.Cleanup(func() { h.must(syscall.Unmount(path, syscall.MNT_DETACH)) })
 	fs := &fuseServer{names: map[string]uint64{}, content: map[uint64][]byte{fuseRoot: nil}}
 	go fs.serve(device)
+	h.shares = append(h.shares, fs)
 	h.onFault(func() {
 		fs.gate.Lock()
 		if err := proccluster.Poll(3*promptLimit, proccluster.Every(pause/4, func() error {
@@ -62,6 +63,8 @@ type fuseServer struct {
 	gate    sync.Mutex  // while it is held, the next write and all later requests wait
 	waiting atomic.Bool // a write is at the gate
 	written counter
+	// getattrs counts the requests for the attributes of a file.
+	getattrs atomic.Int64
 
 	// These belong to serve.
 	names   map[string]uint64 // node IDs
@@ -103,6 +106,9 @@ func (s *fuseServer) respond(op uint32, node uint64, in []byte) ([]byte, syscall
 		s.names[name(fuseCreateIn, 0)], s.content[node] = node, nil
 		return slices.Concat(s.entry(node), make([]byte, fuseOpenOut)), 0
 	case fuseGetattr, fuseSetattr:
+		if op == fuseGetattr && node != fuseRoot {
+			s.getattrs.Add(1)
+		}
 		return pack([2]uint64{}, s.attributes(node)), 0
 	case fuseOpen, fuseOpendir:
 		return make([]byte, fuseOpenOut), 0
