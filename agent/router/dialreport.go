@@ -1,15 +1,11 @@
 package router
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net"
 	"sync"
 
 	"lictor/internal/foundation/problem"
-	"lictor/internal/foundation/sys/socket"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
 )
 
@@ -61,11 +57,10 @@ func dialProblem(t rpc.Target) problem.Code {
 
 // ExplainDialError adds the usual causes to a connection error that names none. The result is for operators, not for callers.
 func ExplainDialError(err error) error {
-	netErr, ok := errors.AsType[net.Error](err)
-	switch {
-	case errors.Is(err, context.DeadlineExceeded) || ok && netErr.Timeout():
+	switch tlsconfig.Classify(err) {
+	case tlsconfig.TimedOut:
 		return fmt.Errorf("%w (no response: a firewall may block the port, or the server is down or overloaded)", err)
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, socket.ErrReset) || errors.Is(err, socket.ErrBrokenPipe):
+	case tlsconfig.Closed:
 		return fmt.Errorf("%w (the server closed the connection: TLS may be enabled on only one side, or "+
 			"limits.rpc_max_conns_per_client is reached; see the server's log)", err)
 	}

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"crypto/x509"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,7 +11,7 @@ import (
 	"lictor/gossip"
 	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
-	"lictor/internal/rpc"
+	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/state"
 )
 
@@ -55,8 +53,8 @@ func (q *quorumStatus) Stats() map[string]string {
 
 // failedTLS reports whether either side refused a TLS handshake, which shows that the other server runs.
 func failedTLS(err error) bool {
-	return rpc.IsTLSAlert(err) || errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.UnknownAuthorityError)) ||
-		errors.As(err, new(x509.HostnameError))
+	f := tlsconfig.Classify(err)
+	return f == tlsconfig.PeerAlert || f == tlsconfig.Untrusted || f == tlsconfig.WrongName
 }
 
 // noLeaderInterval is how often a missing leader is reported.

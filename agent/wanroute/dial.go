@@ -2,14 +2,13 @@ package wanroute
 
 import (
 	"context"
-	"crypto/x509"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"lictor/internal/foundation/tlsconfig"
 )
 
 const (
@@ -120,14 +119,13 @@ func firstHop(k Kind) Step {
 // handshakeStep returns the step at fault for a failed handshake. A gateway that cannot forward just closes the connection, so
 // whatever happens behind the local gateway counts against the remote one.
 func handshakeStep(k Kind, err error) Step {
-	netErr, fromNetwork := errors.AsType[*net.OpError](err)
-	ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
-	switch {
-	case errors.As(err, new(x509.HostnameError)):
+	switch tlsconfig.Classify(err) {
+	case tlsconfig.WrongName:
 		return StepCertificateName
-	case !ended && (!fromNetwork || netErr.Op == "remote error"): // a TLS alert from the server
+	case tlsconfig.Untrusted, tlsconfig.PeerAlert, tlsconfig.OtherFailure:
 		return StepTLS
-	case k == Direct:
+	}
+	if k == Direct {
 		return StepServer
 	}
 	return StepRemoteGateway

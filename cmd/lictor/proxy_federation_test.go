@@ -11,7 +11,6 @@ import (
 
 	"lictor/agent/wanroute"
 	"lictor/internal/foundation/tlsconfig"
-	"lictor/internal/rpc"
 )
 
 // Servers and services share the mesh gateways, but neither accepts the other's certificates.
@@ -64,12 +63,12 @@ func TestGatewayFederationLeavesBuiltInProxiesUnchanged(t *testing.T) {
 	if banner, err := exchange(sidecar, m.leaf("web")); banner != "db1\n" {
 		t.Errorf("a service's certificate at the sidecar: %q, %v", banner, err)
 	}
-	if banner, err := exchange(sidecar, server); !rpc.IsTLSAlert(err) {
+	if banner, err := exchange(sidecar, server); tlsconfig.Classify(err) != tlsconfig.PeerAlert {
 		t.Errorf("a server's certificate at the sidecar: %q, %v", banner, err)
 	}
 	var leader string
 	must(m.api.Get(t.Context(), "/v1/status/leader", nil, &leader))
-	if _, err := exchange(leader, m.leaf("web"), "lictor/rpc"); !rpc.IsTLSAlert(err) {
+	if _, err := exchange(leader, m.leaf("web"), "lictor/rpc"); tlsconfig.Classify(err) != tlsconfig.PeerAlert {
 		t.Errorf("a service's certificate at the server: %v", err)
 	}
 

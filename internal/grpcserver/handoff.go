@@ -2,7 +2,6 @@ package grpcserver
 
 import (
 	"crypto/tls"
-	"errors"
 	"net"
 
 	"google.golang.org/grpc/credentials"
@@ -58,7 +57,4 @@ func (c serverCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 
 // isAlertFromClient tells a client that refused the server's side of the handshake from a TCP check or a plaintext request.
 // Clients differ in the alert that they send for an unknown CA.
-func isAlertFromClient(err error) bool {
-	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "remote error"
-}
+func isAlertFromClient(err error) bool { return tlsconfig.Classify(err) == tlsconfig.PeerAlert }

@@ -6,13 +6,13 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"time"
 
 	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/sys/socket"
+	"lictor/internal/foundation/tlsconfig"
 )
 
 // Arguments of OpenGateway for WAN gossip. These values never appear on the wire, and a Mux delivers both as ProtocolGossip.
@@ -50,28 +50,12 @@ var (
 		"the mesh gateway has no route to the server, or the server does not federate through gateways")
 	ErrGatewayWrongName = errors.New("the certificate behind the mesh gateway lacks the datacenter's server name")
 	ErrGatewayUntrusted = errors.New("the certificate behind the mesh gateway is not trusted")
-	// ErrGatewayRefused is a TLS alert. See also IsTLSAlert.
+	// ErrGatewayRefused is a TLS alert. With TLS 1.3, the refusal of a certificate is instead a tlsconfig.PeerAlert from the first read.
 	ErrGatewayRefused = errors.New("the server behind the mesh gateway refused this server's certificate or protocol")
 )
 
 // ErrThroughGateway refuses a method that issues an agent's credentials.
 var ErrThroughGateway = Errorf(PermissionDenied, "Permission denied: this RPC is not served through mesh gateways")
-
-// IsTLSAlert reports whether the peer ended a connection with a TLS alert. With TLS 1.3, a server refuses a certificate after
-// OpenGateway has returned, and the first read fails with such an error.
-func IsTLSAlert(err error) bool {
-	for err != nil {
-		op, ok := errors.AsType[*net.OpError](err)
-		if !ok {
-			return false
-		}
-		if op.Op == "remote error" {
-			return true
-		}
-		err = op.Err
-	}
-	return false
-}
 
 // OpenGateway performs the client's TLS handshake without a leading byte, so that mesh gateways can route it by c.ServerName.
 // c must verify the datacenter. OpenGateway does not close conn on error.
@@ -116,18 +100,14 @@ func OpenGateway(ctx context.Context, conn net.Conn, c *tls.Config, protocol byt
 
 // explainHandshake adds the step that failed to the error of a client's handshake.
 func explainHandshake(err error) error {
-	_, wrongName := errors.AsType[x509.HostnameError](err)
-	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
-	_, invalid := errors.AsType[x509.CertificateInvalidError](err)
-	op, broken := errors.AsType[*net.OpError](err)
-	switch {
-	case wrongName:
+	switch tlsconfig.Classify(err) {
+	case tlsconfig.WrongName:
 		return fmt.Errorf("%w: %w", ErrGatewayWrongName, err)
-	case unknownCA || invalid:
+	case tlsconfig.Untrusted:
 		return fmt.Errorf("%w: %w", ErrGatewayUntrusted, err)
-	case IsTLSAlert(err):
+	case tlsconfig.PeerAlert:
 		return fmt.Errorf("%w: %w", ErrGatewayRefused, err)
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || (broken && !op.Timeout() && op.Op != "local error"):
+	case tlsconfig.Closed, tlsconfig.Broken:
 		return fmt.Errorf("%w: %w", ErrGatewayClosed, err)
 	}
 	return fmt.Errorf("TLS: %w", err)

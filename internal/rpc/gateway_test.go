@@ -407,7 +407,7 @@ func TestOpenGatewayNamesTheFailedStep(t *testing.T) {
 func TestRefusedCertificateFailsFirstRead(t *testing.T) {
 	g := newGatewayMux(t, rpc.Limits{})
 	conn := must(rpc.OpenGateway(t.Context(), dial(t, g.address), g.ca.dialer(t, g.ca.issue("client", "dc2"), "s1"), 0))
-	if _, err := readLine(conn); !rpc.IsTLSAlert(err) || rpc.IsTLSAlert(io.EOF) {
+	if _, err := readLine(conn); tlsconfig.Classify(err) != tlsconfig.PeerAlert {
 		t.Errorf("got %v, want a TLS alert", err)
 	}
 }
