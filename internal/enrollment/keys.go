@@ -46,23 +46,13 @@ func prove(chain, key string, message []byte) (leaf string, proof []byte, err er
 	if err != nil {
 		return "", nil, fmt.Errorf("load the agent's certificate: %w", err)
 	}
-	_, digest := proofAlgorithm(pair.Leaf)
+	_, digest := pki.SignatureAlgorithm(pair.Leaf)
 	proof, err = crypto.SignMessage(pair.PrivateKey.(crypto.Signer), rand.Reader, message, digest)
 	return pki.EncodeCertificate(pair.Certificate[0]), proof, err
 }
 
 func (r *Request) proofMessage() []byte {
 	return []byte("lictor enrollment\x00" + r.Node + "\x00" + r.CSR)
-}
-
-func proofAlgorithm(cert *x509.Certificate) (x509.SignatureAlgorithm, crypto.Hash) {
-	switch cert.PublicKeyAlgorithm {
-	case x509.RSA:
-		return x509.SHA256WithRSA, crypto.SHA256
-	case x509.Ed25519:
-		return x509.PureEd25519, 0
-	}
-	return x509.ECDSAWithSHA256, crypto.SHA256
 }
 
 // provenCertificate returns the request's certificate if it is valid for the requested role and the caller has its key, or else nil.
@@ -77,7 +67,7 @@ func proven(text, name string, t Trust, message, proof []byte) *x509.Certificate
 	if err != nil || verify([]*x509.Certificate{cert}, name, t) != nil {
 		return nil
 	}
-	if algorithm, _ := proofAlgorithm(cert); cert.CheckSignature(algorithm, message, proof) != nil {
+	if algorithm, _ := pki.SignatureAlgorithm(cert); cert.CheckSignature(algorithm, message, proof) != nil {
 		return nil
 	}
 	return cert

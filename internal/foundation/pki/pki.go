@@ -125,3 +125,14 @@ func ParseChain(text string) ([]*x509.Certificate, error) {
 	}
 	return chain, nil
 }
+
+// SignatureAlgorithm returns how the holder of a certificate signs messages.
+func SignatureAlgorithm(cert *x509.Certificate) (x509.SignatureAlgorithm, crypto.Hash) {
+	switch cert.PublicKeyAlgorithm {
+	case x509.RSA:
+		return x509.SHA256WithRSA, crypto.SHA256
+	case x509.Ed25519:
+		return x509.PureEd25519, 0
+	}
+	return x509.ECDSAWithSHA256, crypto.SHA256
+}

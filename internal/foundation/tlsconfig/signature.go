@@ -7,6 +7,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+
+	"lictor/internal/foundation/pki"
 )
 
 // signedPrefix keeps a signature from a TLS handshake from passing for that of a message, and the reverse. It is longer than
@@ -19,18 +21,6 @@ const (
 	maxRSABits     = 8192 // as in a TLS handshake
 )
 
-// signatureAlgorithm returns how the holder of a certificate signs messages.
-func signatureAlgorithm(leaf *x509.Certificate) (x509.SignatureAlgorithm, crypto.Hash) {
-	switch leaf.PublicKeyAlgorithm {
-	case x509.Ed25519:
-		return x509.PureEd25519, 0
-	case x509.RSA:
-		return x509.SHA256WithRSA, crypto.SHA256
-	default:
-		return x509.ECDSAWithSHA256, crypto.SHA256
-	}
-}
-
 // SignAsServer signs a message with the key of the RPC certificate. It also returns the certificate's chain in DER, leaf first.
 func (s *Store) SignAsServer(message []byte) (chain [][]byte, signature []byte, err error) {
 	pair := s.current.Load().byProtocol[RPC].pair
@@ -41,7 +31,7 @@ func (s *Store) SignAsServer(message []byte) (chain [][]byte, signature []byte, 
 	if !ok {
 		return nil, nil, errors.New("the key of the RPC certificate cannot sign")
 	}
-	_, hash := signatureAlgorithm(pair.Leaf)
+	_, hash := pki.SignatureAlgorithm(pair.Leaf)
 	signature, err = crypto.SignMessage(key, rand.Reader, append([]byte(signedPrefix), message...), hash)
 	return pair.Certificate, signature, err
 }
@@ -65,6 +55,6 @@ func (s *Store) VerifyServerSignature(datacenter string, message []byte, chain [
 	if err := s.current.Load().verifyGateway(certs, datacenter, x509.ExtKeyUsageClientAuth); err != nil {
 		return err
 	}
-	algorithm, _ := signatureAlgorithm(certs[0])
+	algorithm, _ := pki.SignatureAlgorithm(certs[0])
 	return certs[0].CheckSignature(algorithm, append([]byte(signedPrefix), message...), signature)
 }
