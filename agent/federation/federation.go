@@ -91,16 +91,18 @@ func (f *Federation) set(members []gossip.Member) {
 	for name, members := range byDatacenter {
 		f.updateServers(name, gossip.EventsLost, func(r *router.ServerList) []rpc.Target { return r.Set(members) })
 	}
-	var removed []rpc.Target
+	var gone []*remoteDC
 	f.mu.Lock()
 	for name, r := range f.remotes {
 		if byDatacenter[name] == nil && name != f.cfg.Datacenter {
 			delete(f.remotes, name)
-			removed = append(removed, r.servers.Set(nil)...)
+			gone = append(gone, r)
 		}
 	}
 	f.mu.Unlock()
-	f.cfg.Router.Disconnect(removed, gossip.EventsLost) // outside the lock: closing connections can take seconds
+	for _, r := range gone { // outside the lock: Set may log, and closing connections can take seconds
+		f.cfg.Router.Disconnect(r.servers.Set(nil), gossip.EventsLost)
+	}
 }
 
 // update applies one WAN event.
