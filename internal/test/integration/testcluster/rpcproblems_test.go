@@ -116,3 +116,19 @@ func TestMissingAgentTokenIsReported(t *testing.T) {
 		}
 	})
 }
+
+func TestDelayedSyncIsReported(t *testing.T) {
+	Run(t, 1, 1, "", func(c *Cluster) {
+		client := c.Node("c1")
+		delayed := func() bool {
+			return slices.ContainsFunc(client.Problems.List(), func(p problem.Problem) bool { return p.Code == problem.SyncDelayed && p.CausedBy != "" })
+		}
+		c.Net.BlockOutgoing(client.Addr, 8300)
+		c.Net.Reset(client.Addr)
+		c.Sleep(2 * time.Minute) // until the next full sync
+		c.Eventually("the delay is listed with its cause", delayed)
+		c.Heal()
+		c.Sleep(time.Minute)
+		c.wantNoProblems()
+	})
+}
