@@ -14,7 +14,8 @@ func notesOf0120() []area {
 		}},
 		{"Agents, health checks and DNS", []note{
 			{"extra-probe", before, nil,
-				"If an application passes its check before it has warmed up, set `success_before_passing = 2`. " +
+				"If an application passes its check before it has warmed up, or its previous instance may still answer on its port, " +
+					"set `success_before_passing = 2`. " +
 					"A network check that is registered through the HTTP API now gets an extra probe within a second, so the instance can get traffic sooner."},
 		}},
 		{"Certificates", []note{
