@@ -252,6 +252,25 @@ func TestDataplaneLoginAndLogout(t *testing.T) {
 	})
 }
 
+func TestLoginWithoutGrantsIsLoggedOnce(t *testing.T) {
+	s, _ := startAudited(t, dataplaneCallsHCL(t))
+	p := newPodCaller(s)
+	bearer := p.authMethod()("nobody")
+	_, err := p.login("pods", bearer)
+	p.expect("login", err, codes.PermissionDenied)
+	const line = "the binding rules grant it nothing"
+	p.eventually("the gRPC login is explained", func() bool { return strings.Contains(p.log.String(), line) })
+	if status, body := p.call("POST", "/v1/acl/login", `{"AuthMethod": "PODS", "BearerToken": "`+bearer+`"}`); status != 403 || body != "Permission denied" {
+		t.Errorf("HTTP login: got %d %q, want 403 Permission denied", status, body)
+	}
+	p.manage("PUT", "/v1/acl/binding-rule", `{"AuthMethod": "pods", "BindType": "role", "BindName": "absent"}`)
+	p.call("POST", "/v1/acl/login", `{"AuthMethod": "pods", "BearerToken": "`+bearer+`"}`)
+	p.eventually("another cause is logged", func() bool { return strings.Contains(p.log.String(), "its role does not exist") })
+	if log := p.log.String(); strings.Count(log, line) != 2 || strings.Contains(log, bearer) || strings.Contains(log, "nobody") {
+		t.Errorf("want one line for each cause, without the credential or its claims:\n%s", log)
+	}
+}
+
 func TestLimitedDataplaneCallsWait(t *testing.T) {
 	p := newPodCaller(startManaged(t, t.TempDir(), dataplaneCallsHCL(t)))
 	p.registerSidecar("web")

@@ -80,7 +80,7 @@ func (s *Service) issueToken(ctx context.Context, m *AuthMethod, p *auth.Identit
 		}
 		t.Description += ": " + string(text)
 	}
-	if t.Grants, err = evaluateBindingRules(tx, m, p, s.Datacenter); err != nil {
+	if t.Grants, err = s.evaluateBindingRules(tx, m, p); err != nil {
 		return nil, err
 	}
 	if err := t.setExpiration(); err != nil {
@@ -110,8 +110,9 @@ func (s *Service) Logout(ctx context.Context, az acl.Authorizer, _ *struct{}) (b
 }
 
 // evaluateBindingRules returns the grants for an identity, or a permission error if there are none.
-func evaluateBindingRules(tx *state.Tx, m *AuthMethod, p *auth.Identity, datacenter string) (Grants, error) {
+func (s *Service) evaluateBindingRules(tx *state.Tx, m *AuthMethod, p *auth.Identity) (Grants, error) {
 	var all Grants
+	cause := "no binding rule matches"
 	for r := range BindingRules.Each(tx, "method", state.Key(strings.ToLower(m.Name))) {
 		if r.Selector != "" {
 			if matches, err := p.Matches(r.Selector); err != nil || !matches { // a selector with an unknown field never matches
@@ -121,6 +122,10 @@ func evaluateBindingRules(tx *state.Tx, m *AuthMethod, p *auth.Identity, datacen
 		g, err := r.bindIdentity(p)
 		if err != nil {
 			return all, errorf("cannot compute %s bind name for bind target: %s", r.BindType, err)
+		}
+		// Only these two bind types can grant nothing. BindName is not interpolated, because that would reveal claims.
+		if len(g.Roles)+len(g.Policies) > 0 {
+			cause = "binding rule " + r.ID + " matches, but its " + r.BindType + " does not exist: " + r.BindName
 		}
 		for _, l := range g.Roles { // nonexistent roles and policies are skipped
 			if role := roleByName(tx, l.Name); role != nil {
@@ -133,12 +138,15 @@ func evaluateBindingRules(tx *state.Tx, m *AuthMethod, p *auth.Identity, datacen
 			}
 		}
 		for _, n := range g.NodeIdentities {
-			all.NodeIdentities = append(all.NodeIdentities, NodeIdentity{n.NodeName, datacenter})
+			all.NodeIdentities = append(all.NodeIdentities, NodeIdentity{n.NodeName, s.Datacenter})
 		}
 		all.ServiceIdentities = append(all.ServiceIdentities, g.ServiceIdentities...)
 		all.TemplatedPolicies = append(all.TemplatedPolicies, g.TemplatedPolicies...)
 	}
 	if len(all.Roles)+len(all.Policies)+len(all.NodeIdentities)+len(all.ServiceIdentities)+len(all.TemplatedPolicies) == 0 {
+		if s.NothingGranted != nil {
+			s.NothingGranted(m.Name, cause)
+		}
 		return all, rpc.Errorf(rpc.PermissionDenied, "Permission denied")
 	}
 	return distinctGrants(all), nil

@@ -114,6 +114,8 @@ type Service struct {
 	Keys jwt.Keys
 	// ProviderFailed, if set, is called for each login that fails because the auth method's identity provider is unreachable or too slow.
 	ProviderFailed func(method string, err error)
+	// NothingGranted, if set, is called for each valid credential to which the binding rules grant nothing. The cause has no claims.
+	NothingGranted func(method, cause string)
 }
 
 // require checks that ACLs are enabled and that az has the access to the acl resource.
