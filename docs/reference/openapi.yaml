@@ -853,20 +853,20 @@ paths:
               properties:
                 AccessorID: {description: public identifier, type: string}
                 AuthMethod: {description: set for tokens created by login, type: string}
-                CreateIndex: {format: uint64, type: integer}
+                CreateIndex: {format: int64, type: integer}
                 CreateTime: {format: date-time, type: string}
                 Description: {type: string}
                 ExpirationTTL:
                   anyOf:
                     - {type: string}
-                    - {type: integer}
+                    - {format: int64, type: integer}
                   format: go-duration
                 ExpirationTime: {format: date-time, type: string}
                 Hash:
                   format: byte
                   type: [string, "null"]
                 Local: {type: boolean}
-                ModifyIndex: {format: uint64, type: integer}
+                ModifyIndex: {format: int64, type: integer}
                 Name: {type: string}
                 NodeIdentities:
                   items: {$ref: '#/components/schemas/ACLNodeIdentity'}
@@ -1003,20 +1003,20 @@ paths:
               properties:
                 AccessorID: {description: public identifier, type: string}
                 AuthMethod: {description: set for tokens created by login, type: string}
-                CreateIndex: {format: uint64, type: integer}
+                CreateIndex: {format: int64, type: integer}
                 CreateTime: {format: date-time, type: string}
                 Description: {type: string}
                 ExpirationTTL:
                   anyOf:
                     - {type: string}
-                    - {type: integer}
+                    - {format: int64, type: integer}
                   format: go-duration
                 ExpirationTime: {format: date-time, type: string}
                 Hash:
                   format: byte
                   type: [string, "null"]
                 Local: {type: boolean}
-                ModifyIndex: {format: uint64, type: integer}
+                ModifyIndex: {format: int64, type: integer}
                 Name: {type: string}
                 NodeIdentities:
                   items: {$ref: '#/components/schemas/ACLNodeIdentity'}
@@ -1067,20 +1067,20 @@ paths:
               properties:
                 AccessorID: {description: public identifier, type: string}
                 AuthMethod: {description: set for tokens created by login, type: string}
-                CreateIndex: {format: uint64, type: integer}
+                CreateIndex: {format: int64, type: integer}
                 CreateTime: {format: date-time, type: string}
                 Description: {type: string}
                 ExpirationTTL:
                   anyOf:
                     - {type: string}
-                    - {type: integer}
+                    - {format: int64, type: integer}
                   format: go-duration
                 ExpirationTime: {format: date-time, type: string}
                 Hash:
                   format: byte
                   type: [string, "null"]
                 Local: {type: boolean}
-                ModifyIndex: {format: uint64, type: integer}
+                ModifyIndex: {format: int64, type: integer}
                 Name: {type: string}
                 NodeIdentities:
                   items: {$ref: '#/components/schemas/ACLNodeIdentity'}
@@ -1197,7 +1197,7 @@ paths:
           in: query
           name: expect
           required: true
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
       responses:
         "200": {description: Success.}
         default: {$ref: '#/components/responses/Error'}
@@ -1444,7 +1444,8 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CARoots'}
-            application/pem-certificate-chain: {}
+            application/pem-certificate-chain:
+              schema: {type: string}
           description: 'Success. Other forms: With `pem=true`.'
           headers:
             X-Consul-Index: {$ref: '#/components/headers/Index'}
@@ -2508,7 +2509,7 @@ paths:
         - description: Write only if this is the entry's `ModifyIndex`. With 0, write only if it does not exist.
           in: query
           name: cas
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
       requestBody:
         content:
           application/json:
@@ -2577,7 +2578,7 @@ paths:
         - description: Delete only if this is the entry's `ModifyIndex`.
           in: query
           name: cas
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
       responses:
         "200":
           content:
@@ -2641,9 +2642,9 @@ paths:
               schema:
                 properties:
                   Config: {}
-                  CreateIndex: {format: uint64, type: integer}
+                  CreateIndex: {format: int64, type: integer}
                   ForceWithoutCrossSigning: {type: boolean}
-                  ModifyIndex: {format: uint64, type: integer}
+                  ModifyIndex: {format: int64, type: integer}
                   Provider: {type: string}
                   State: {}
                 type: object
@@ -2665,9 +2666,9 @@ paths:
             schema:
               properties:
                 Config: {}
-                CreateIndex: {format: uint64, type: integer}
+                CreateIndex: {format: int64, type: integer}
                 ForceWithoutCrossSigning: {type: boolean}
-                ModifyIndex: {format: uint64, type: integer}
+                ModifyIndex: {format: int64, type: integer}
                 Provider: {type: string}
                 State: {}
               type: object
@@ -2700,7 +2701,8 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CARoots'}
-            application/pem-certificate-chain: {}
+            application/pem-certificate-chain:
+              schema: {type: string}
           description: 'Success. Other forms: With `pem=true`.'
           headers:
             X-Consul-Index: {$ref: '#/components/headers/Index'}
@@ -3220,7 +3222,8 @@ paths:
         - {$ref: '#/components/parameters/dc'}
       requestBody:
         content:
-          application/octet-stream: {}
+          application/octet-stream:
+            schema: {format: binary, type: string}
         required: false
       responses:
         "200":
@@ -3450,18 +3453,18 @@ paths:
             type: string
         - description: 'With `latest` and `service`: only the instances on this node.'
           in: query
-          name: on
+          name: "on"
           schema:
             items: {type: string}
             type: array
         - description: The page size, at most 1,000. The default is 100, or no limit with `latest`.
           in: query
           name: limit
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: The `X-Lictor-Next-Cursor` header of the previous page.
           in: query
           name: cursor
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - {$ref: '#/components/parameters/index'}
         - {$ref: '#/components/parameters/wait'}
         - {$ref: '#/components/parameters/stale'}
@@ -4089,11 +4092,11 @@ paths:
         - description: The number of rows to skip.
           in: query
           name: offset
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: The size of the page, from 1 to 500. The default is 50.
           in: query
           name: limit
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - {$ref: '#/components/parameters/index'}
         - {$ref: '#/components/parameters/wait'}
         - {$ref: '#/components/parameters/stale'}
@@ -4217,11 +4220,11 @@ paths:
         - description: The number of rows to skip.
           in: query
           name: offset
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: The size of the page, from 1 to 500. The default is 50.
           in: query
           name: limit
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: '`instances`, `proxies`, `tags` or `upstreams`. Without it, only the totals are returned.'
           in: query
           name: list
@@ -4305,11 +4308,11 @@ paths:
         - description: The number of rows to skip.
           in: query
           name: offset
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: The size of the page, from 1 to 500. The default is 50.
           in: query
           name: limit
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: 'Comma-separated: `service`, `in-mesh`, `not-in-mesh`, `connect-proxy` or a kind of gateway. By default, all but `connect-proxy`.'
           in: query
           name: kind
@@ -4415,7 +4418,7 @@ paths:
         - description: 'The maximum number of keys: 1,000 by default.'
           in: query
           name: limit
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: 'Continue after this key: the `Next` of the previous response.'
           in: query
           name: after
@@ -4477,12 +4480,12 @@ paths:
           in: query
           name: revision
           required: true
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: The key's current `ModifyIndex`, or 0 if it is deleted.
           in: query
           name: cas
           required: true
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: A change note of up to 256 bytes, which KV history stores.
           in: query
           name: note
@@ -4631,7 +4634,7 @@ paths:
         - description: 'The maximum number of matches: 100 by default, at most 1,000.'
           in: query
           name: limit
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: 'Continue after this key: the `Next` of the previous response.'
           in: query
           name: after
@@ -4672,7 +4675,7 @@ paths:
         - description: Delete only if this is the key's `ModifyIndex`. Excludes `recurse`.
           in: query
           name: cas
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: A change note of up to 256 bytes, which KV history stores.
           in: query
           name: note
@@ -4738,7 +4741,7 @@ paths:
         - description: Return the revision written at this index.
           in: query
           name: revision
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - {$ref: '#/components/parameters/index'}
         - {$ref: '#/components/parameters/wait'}
         - {$ref: '#/components/parameters/stale'}
@@ -4780,11 +4783,11 @@ paths:
         - description: A number to store with the key.
           in: query
           name: flags
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: Write only if this is the key's `ModifyIndex`. With 0, write only if the key does not exist.
           in: query
           name: cas
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: Lock the key for this session ID.
           in: query
           name: acquire
@@ -4804,7 +4807,8 @@ paths:
         - {$ref: '#/components/parameters/dc'}
       requestBody:
         content:
-          application/octet-stream: {}
+          application/octet-stream:
+            schema: {format: binary, type: string}
         required: true
       responses:
         "200":
@@ -4868,7 +4872,7 @@ paths:
         - description: Write only if this is the configuration's `ModifyIndex`.
           in: query
           name: cas
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - {$ref: '#/components/parameters/dc'}
       requestBody:
         content:
@@ -5384,7 +5388,7 @@ paths:
         - description: Relay each member's response through this many other members, from 0 to 5.
           in: query
           name: relay-factor
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - {$ref: '#/components/parameters/dc'}
       requestBody:
         content:
@@ -5406,7 +5410,7 @@ paths:
         - description: Relay each member's response through this many other members, from 0 to 5.
           in: query
           name: relay-factor
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: Ask only the local datacenter's LAN pool.
           in: query
           name: local-only
@@ -5433,7 +5437,7 @@ paths:
         - description: Relay each member's response through this many other members, from 0 to 5.
           in: query
           name: relay-factor
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - {$ref: '#/components/parameters/dc'}
       requestBody:
         content:
@@ -5455,7 +5459,7 @@ paths:
         - description: Relay each member's response through this many other members, from 0 to 5.
           in: query
           name: relay-factor
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - {$ref: '#/components/parameters/dc'}
       requestBody:
         content:
@@ -5599,7 +5603,7 @@ paths:
             application/json:
               schema:
                 properties:
-                  Index: {format: uint64, type: integer}
+                  Index: {format: int64, type: integer}
                   Servers:
                     items: {$ref: '#/components/schemas/RaftServer'}
                     type: [array, "null"]
@@ -5688,7 +5692,7 @@ paths:
         - description: 'The rows of each table: 10 by default, at most 100.'
           in: query
           name: limit
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -6075,7 +6079,7 @@ paths:
         - description: The maximum number of instances.
           in: query
           name: limit
-          schema: {format: uint64, type: integer}
+          schema: {format: int64, type: integer}
         - description: Return only instances that accept mesh connections.
           in: query
           name: connect
@@ -6309,7 +6313,10 @@ paths:
       responses:
         "200":
           content:
-            application/x-gzip: {}
+            application/octet-stream:
+              schema: {format: binary, type: string}
+            application/x-gzip:
+              schema: {format: binary, type: string}
           description: Success.
         default: {$ref: '#/components/responses/Error'}
       summary: Save a snapshot of the servers' state
@@ -6331,11 +6338,14 @@ paths:
         - {$ref: '#/components/parameters/dc'}
       requestBody:
         content:
-          application/octet-stream: {}
+          application/octet-stream:
+            schema: {format: binary, type: string}
         required: true
       responses:
         "200":
           content:
+            application/octet-stream:
+              schema: {format: binary, type: string}
             application/json:
               schema: {$ref: '#/components/schemas/RaftImported'}
           description: 'Success. Other forms: For a Consul snapshot, row counts by kind and the skipped or changed records.'
@@ -6511,7 +6521,8 @@ paths:
       responses:
         "200":
           content:
-            text/event-stream: {}
+            text/event-stream:
+              schema: {type: string}
           description: Success.
         default: {$ref: '#/components/responses/Error'}
       summary: Stream changes as server-sent events
@@ -6552,7 +6563,7 @@ components:
       description: Block until the result changes. Pass the X-Consul-Index of the previous response.
       in: query
       name: index
-      schema: {format: uint64, type: integer}
+      schema: {format: int64, type: integer}
     max_stale:
       description: Like `stale`, but use the default mode if the server's last contact with it is older than this duration.
       in: query
@@ -6587,26 +6598,26 @@ components:
         Config:
           additionalProperties: true
           type: [object, "null"]
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Description: {type: string}
         DisplayName: {type: string}
         MaxTokenTTL:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         TokenLocality: {type: string}
         Type: {type: string}
       type: object
     ACLAuthMethodStub:
       properties:
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Description: {type: string}
         DisplayName: {type: string}
         MaxTokenTTL: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         TokenLocality: {type: string}
         Type: {type: string}
@@ -6617,10 +6628,10 @@ components:
         BindName: {type: string}
         BindType: {type: string}
         BindVars: {$ref: '#/components/schemas/ACLTemplateVariables'}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Description: {type: string}
         ID: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Selector: {type: string}
       type: object
     ACLExplainRequest:
@@ -6690,7 +6701,7 @@ components:
       type: object
     ACLPolicy:
       properties:
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Datacenters:
           description: empty means all datacenters
           items: {type: string}
@@ -6700,7 +6711,7 @@ components:
           format: byte
           type: [string, "null"]
         ID: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Rules: {type: string}
       type: object
@@ -6711,7 +6722,7 @@ components:
       type: object
     ACLPolicyStub:
       properties:
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Datacenters:
           items: {type: string}
           type: [array, "null"]
@@ -6720,7 +6731,7 @@ components:
           format: byte
           type: [string, "null"]
         ID: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
       type: object
     ACLReplication:
@@ -6729,22 +6740,22 @@ components:
         LastError: {format: date-time, type: string}
         LastErrorMessage: {type: string}
         LastSuccess: {format: date-time, type: string}
-        ReplicatedIndex: {format: uint64, type: integer}
-        ReplicatedRoleIndex: {format: uint64, type: integer}
-        ReplicatedTokenIndex: {format: uint64, type: integer}
+        ReplicatedIndex: {format: int64, type: integer}
+        ReplicatedRoleIndex: {format: int64, type: integer}
+        ReplicatedTokenIndex: {format: int64, type: integer}
         ReplicationType: {type: string}
         Running: {type: boolean}
         SourceDatacenter: {type: string}
       type: object
     ACLRole:
       properties:
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Description: {type: string}
         Hash:
           format: byte
           type: [string, "null"]
         ID: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         NodeIdentities:
           items: {$ref: '#/components/schemas/ACLNodeIdentity'}
@@ -6794,7 +6805,7 @@ components:
       properties:
         AccessorID: {description: public identifier, type: string}
         AuthMethod: {description: set for tokens created by login, type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         CreateTime: {format: date-time, type: string}
         Description: {type: string}
         ExpirationTime: {format: date-time, type: string}
@@ -6802,7 +6813,7 @@ components:
           format: byte
           type: [string, "null"]
         Local: {type: boolean}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         NodeIdentities:
           items: {$ref: '#/components/schemas/ACLNodeIdentity'}
           type: array
@@ -6824,10 +6835,10 @@ components:
     AgentCheck:
       properties:
         CheckID: {type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Definition: {$ref: '#/components/schemas/AgentCheckDefinition'}
         ExposedPort: {format: int64, type: integer}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Node: {type: string}
         Notes: {type: string}
@@ -6846,7 +6857,7 @@ components:
         DeregisterCriticalServiceAfter:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         GRPC: {type: string}
         GRPCUseTLS: {type: boolean}
@@ -6859,7 +6870,7 @@ components:
         Interval:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         Method: {type: string}
         OSService: {type: string}
@@ -6870,7 +6881,7 @@ components:
         Timeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         UDP: {type: string}
       type: object
@@ -6899,7 +6910,7 @@ components:
         Address: {type: string}
         Connect: {$ref: '#/components/schemas/AgentServiceConnect'}
         ContentHash: {type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Datacenter: {type: string}
         EnableTagOverride: {type: boolean}
         ID: {type: string}
@@ -6908,7 +6919,7 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: [object, "null"]
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         PeerName: {type: string}
         Port: {format: int64, type: integer}
         Ports:
@@ -6963,8 +6974,8 @@ components:
       type: object
     ApiGatewayEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [api-gateway]
           type: string
@@ -6974,9 +6985,10 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Status: {$ref: '#/components/schemas/ConfigStatus'}
+      required: [Kind]
       type: object
     AtRestReport:
       properties:
@@ -7016,28 +7028,28 @@ components:
         CleanupDeadServers:
           description: remove failed servers once they have been replaced
           type: boolean
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         DisableUpgradeMigration: {type: boolean}
         LastContactThreshold:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           description: maximum time without leader contact for a healthy server
           format: go-duration
         MaxTrailingLogs:
           description: log entries that a healthy server may be behind the leader
-          format: uint64
+          format: int64
           type: integer
         MinQuorum:
           description: minimum number of voters after dead server cleanup
-          format: uint64
+          format: int64
           type: integer
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         RedundancyZoneTag: {description: key of node metadata, type: string}
         ServerStabilizationTime:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           description: how long a server must be healthy before it may vote
           format: go-duration
         UpgradeVersionTag: {description: key of node metadata, type: string}
@@ -7061,10 +7073,10 @@ components:
         LastContact:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
-        LastIndex: {format: uint64, type: integer}
-        LastTerm: {format: uint64, type: integer}
+        LastIndex: {format: int64, type: integer}
+        LastTerm: {format: int64, type: integer}
         Meta:
           additionalProperties: {type: string}
           type: [object, "null"]
@@ -7165,7 +7177,7 @@ components:
       properties:
         AccessorID: {description: public identifier, type: string}
         AuthMethod: {description: set for tokens created by login, type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         CreateTime: {format: date-time, type: string}
         Description: {type: string}
         ExpirationTime: {format: date-time, type: string}
@@ -7174,7 +7186,7 @@ components:
           type: [string, "null"]
         ID: {description: the same as SecretID, type: string}
         Local: {type: boolean}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         NodeIdentities:
           items: {$ref: '#/components/schemas/ACLNodeIdentity'}
           type: array
@@ -7195,8 +7207,8 @@ components:
       type: object
     BoundApiGatewayEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [bound-api-gateway]
           type: string
@@ -7206,9 +7218,10 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Services: {additionalProperties: true, type: object}
+      required: [Kind]
       type: object
     CACandidate:
       properties:
@@ -7227,10 +7240,10 @@ components:
         CertPEM:
           description: followed by intermediates and cross-signed roots
           type: string
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         ModifyIndex:
           description: higher than that of every earlier certificate
-          format: uint64
+          format: int64
           type: integer
         PrivateKeyPEM: {type: string}
         SerialNumber: {description: in hex with colons, type: string}
@@ -7242,7 +7255,7 @@ components:
     CARoot:
       properties:
         Active: {description: new certificates chain to this root, type: boolean}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         ExternalTrustDomain: {description: the cluster ID, type: string}
         ID:
           description: the certificate's SHA-1, in hex with colons
@@ -7251,14 +7264,14 @@ components:
           description: PEM
           items: {type: string}
           type: [array, "null"]
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         NotAfter: {format: date-time, type: string}
         NotBefore: {format: date-time, type: string}
         PrivateKeyBits: {format: int64, type: integer}
         PrivateKeyType: {description: '"ec" or "rsa"', type: string}
         RootCert: {description: PEM, type: string}
-        SerialNumber: {format: uint64, type: integer}
+        SerialNumber: {format: double, type: number}
         SigningKeyID:
           description: SHA-256 of the key that signs leaves, in hex with colons
           type: string
@@ -7310,11 +7323,11 @@ components:
     CatalogCheck:
       properties:
         CheckID: {type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Definition: {$ref: '#/components/schemas/CatalogCheckTarget'}
         ExposedPort: {format: int64, type: integer}
         Interval: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Node: {type: string}
         Notes: {type: string}
@@ -7338,7 +7351,7 @@ components:
         DeregisterCriticalServiceAfter:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         DisableRedirects: {type: boolean}
         DockerContainerID: {type: string}
@@ -7358,7 +7371,7 @@ components:
         Interval:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         Method: {type: string}
         Name: {type: string}
@@ -7382,12 +7395,12 @@ components:
         TTL:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         Timeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         Token: {type: string}
         UDP: {type: string}
@@ -7400,7 +7413,7 @@ components:
         DeregisterCriticalServiceAfter:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         DisableRedirects: {type: boolean}
         DockerContainerID: {type: string}
@@ -7419,7 +7432,7 @@ components:
         Interval:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         Method: {type: string}
         OSService: {type: string}
@@ -7436,12 +7449,12 @@ components:
         TTL:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         Timeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         UDP: {type: string}
       type: object
@@ -7511,7 +7524,7 @@ components:
         AutoHostRewrite: {type: boolean}
         CAFile: {type: string}
         CertFile: {type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         FromWildcard: {type: boolean}
         Gateway:
           properties:
@@ -7522,7 +7535,7 @@ components:
           items: {type: string}
           type: array
         KeyFile: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Port: {format: int64, type: integer}
         Protocol: {type: string}
         SNI: {type: string}
@@ -7538,7 +7551,7 @@ components:
       properties:
         Address: {type: string}
         Connect: {$ref: '#/components/schemas/CatalogConnect'}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         EnableTagOverride: {type: boolean}
         ID: {type: string}
         Kind: {type: string}
@@ -7546,7 +7559,7 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: [object, "null"]
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         PeerName: {type: string}
         Port: {format: int64, type: integer}
         Ports:
@@ -7584,14 +7597,14 @@ components:
     CatalogNode:
       properties:
         Address: {type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Datacenter: {type: string}
         ID: {type: string}
         Locality: {$ref: '#/components/schemas/CatalogLocality'}
         Meta:
           additionalProperties: {type: string}
           type: [object, "null"]
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Node: {type: string}
         PeerName: {type: string}
         TaggedAddresses:
@@ -7718,10 +7731,10 @@ components:
     CatalogServiceNode:
       properties:
         Address: {type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Datacenter: {type: string}
         ID: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Node: {type: string}
         NodeMeta:
           additionalProperties: {type: string}
@@ -7842,12 +7855,12 @@ components:
         BaseInterval:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         MaxInterval:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
       type: object
     ConfigBoundListener:
@@ -7899,7 +7912,7 @@ components:
         TTL:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
       type: object
     ConfigDestination:
@@ -7929,6 +7942,27 @@ components:
         - {$ref: '#/components/schemas/ServiceSplitterEntry'}
         - {$ref: '#/components/schemas/TcpRouteEntry'}
         - {$ref: '#/components/schemas/TerminatingGatewayEntry'}
+      discriminator:
+        mapping:
+          api-gateway: '#/components/schemas/ApiGatewayEntry'
+          bound-api-gateway: '#/components/schemas/BoundApiGatewayEntry'
+          exported-services: '#/components/schemas/ExportedServicesEntry'
+          file-system-certificate: '#/components/schemas/FileSystemCertificateEntry'
+          http-route: '#/components/schemas/HttpRouteEntry'
+          ingress-gateway: '#/components/schemas/IngressGatewayEntry'
+          inline-certificate: '#/components/schemas/InlineCertificateEntry'
+          jwt-provider: '#/components/schemas/JwtProviderEntry'
+          mesh: '#/components/schemas/MeshEntry'
+          proxy-defaults: '#/components/schemas/ProxyDefaultsEntry'
+          sameness-group: '#/components/schemas/SamenessGroupEntry'
+          service-defaults: '#/components/schemas/ServiceDefaultsEntry'
+          service-intentions: '#/components/schemas/ServiceIntentionsEntry'
+          service-resolver: '#/components/schemas/ServiceResolverEntry'
+          service-router: '#/components/schemas/ServiceRouterEntry'
+          service-splitter: '#/components/schemas/ServiceSplitterEntry'
+          tcp-route: '#/components/schemas/TcpRouteEntry'
+          terminating-gateway: '#/components/schemas/TerminatingGatewayEntry'
+        propertyName: Kind
     ConfigExport:
       properties:
         Consumers: {$ref: '#/components/schemas/ConfigConsumers'}
@@ -8152,7 +8186,7 @@ components:
     ConfigIntention:
       properties:
         Action: {type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         CreatedAt: {format: date-time, type: string}
         Description: {type: string}
         DestinationNS: {type: string}
@@ -8165,7 +8199,7 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Permissions:
           items: {$ref: '#/components/schemas/ConfigPermission'}
           type: array
@@ -8219,7 +8253,7 @@ components:
         ConnectTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         DiscoveryType: {type: string}
         TLSCertificates: {$ref: '#/components/schemas/ConfigKeyTLS'}
@@ -8338,13 +8372,13 @@ components:
         BaseEjectionTime:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         EnforcingConsecutive5xx: {format: int64, type: integer}
         Interval:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         MaxEjectionPercent: {format: int64, type: integer}
         MaxFailures: {format: int64, type: integer}
@@ -8380,7 +8414,7 @@ components:
         CacheDuration:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         FetchAsynchronously: {type: boolean}
         JWKSCluster: {$ref: '#/components/schemas/ConfigKeyCluster'}
@@ -8408,8 +8442,8 @@ components:
       type: object
     ConfigRingHash:
       properties:
-        MaximumRingSize: {format: uint64, type: integer}
-        MinimumRingSize: {format: uint64, type: integer}
+        MaximumRingSize: {format: int64, type: integer}
+        MinimumRingSize: {format: int64, type: integer}
       type: object
     ConfigRoute:
       properties:
@@ -8421,7 +8455,7 @@ components:
         IdleTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         Namespace: {description: 'ignored, like Partition', type: string}
         NumRetries: {format: int64, type: integer}
@@ -8431,7 +8465,7 @@ components:
         RequestTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         ResponseHeaders: {$ref: '#/components/schemas/ConfigHeaderChanges'}
         RetryOn:
@@ -8507,7 +8541,7 @@ components:
         ResponseHeaders: {$ref: '#/components/schemas/ConfigHeaderChanges'}
         Service: {type: string}
         ServiceSubset: {type: string}
-        Weight: {type: number}
+        Weight: {format: double, type: number}
       type: object
     ConfigStatus:
       properties:
@@ -8537,12 +8571,12 @@ components:
         IdleTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         RequestTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
       type: object
     ConfigTransparentProxy:
@@ -8587,11 +8621,11 @@ components:
       type: object
     Coordinate:
       properties:
-        Adjustment: {type: number}
-        Error: {type: number}
-        Height: {type: number}
+        Adjustment: {format: double, type: number}
+        Error: {format: double, type: number}
+        Height: {format: double, type: number}
         Vec:
-          items: {type: number}
+          items: {format: double, type: number}
           type: [array, "null"]
       type: object
     CoordinateDatacenter:
@@ -8687,7 +8721,7 @@ components:
         OverrideConnectTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         OverrideMeshGateway: {$ref: '#/components/schemas/ConfigMeshMode'}
         OverrideProtocol: {type: string}
@@ -8697,7 +8731,7 @@ components:
         ConnectTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         Default:
           description: the service has no service-resolver entry, or an empty one
@@ -8706,7 +8740,7 @@ components:
         RequestTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         Target: {type: string}
       type: object
@@ -8725,14 +8759,14 @@ components:
             - {$ref: '#/components/schemas/ConfigSplit'}
             - {type: "null"}
         NextNode: {type: string}
-        Weight: {type: number}
+        Weight: {format: double, type: number}
       type: object
     DiscoveryTarget:
       properties:
         ConnectTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
         Datacenter: {type: string}
         External: {type: boolean}
@@ -9035,7 +9069,7 @@ components:
         AgentACLDefaultPolicy: {type: string}
         AgentACLDownPolicy: {type: string}
         AuthMethod: {description: set for tokens created by login, type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         CreateTime: {format: date-time, type: string}
         Description: {type: string}
         ExpandedPolicies:
@@ -9049,7 +9083,7 @@ components:
           format: byte
           type: [string, "null"]
         Local: {type: boolean}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         NamespaceDefaultPolicyIDs:
           items: {type: string}
           type: [array, "null"]
@@ -9077,19 +9111,20 @@ components:
       type: object
     ExportedServicesEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [exported-services]
           type: string
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Services:
           items: {$ref: '#/components/schemas/ConfigExportedService'}
           type: array
+      required: [Kind]
       type: object
     ExposeConfig:
       properties:
@@ -9143,15 +9178,15 @@ components:
       type: object
     FederationstateState:
       properties:
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Datacenter: {type: string}
         MeshGateways:
           items: {$ref: '#/components/schemas/CatalogEntry'}
           type: [array, "null"]
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         PrimaryModifyIndex:
           description: the ModifyIndex in the primary datacenter
-          format: uint64
+          format: int64
           type: integer
         UpdatedAt:
           description: when the datacenter reported the gateways, by its own clock
@@ -9161,25 +9196,26 @@ components:
     FileSystemCertificateEntry:
       properties:
         Certificate: {type: string}
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [file-system-certificate]
           type: string
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         PrivateKey: {type: string}
+      required: [Kind]
       type: object
     GossipCoordinate:
       properties:
-        Adjustment: {type: number}
-        Error: {type: number}
-        Height: {type: number}
+        Adjustment: {format: double, type: number}
+        Error: {format: double, type: number}
+        Height: {format: double, type: number}
         Vec:
-          items: {type: number}
+          items: {format: double, type: number}
           type: [array, "null"]
       type: object
     GossipKeyringResponse:
@@ -9206,7 +9242,7 @@ components:
         CheckID: {type: string}
         CheckName: {type: string}
         From: {type: string}
-        Index: {format: uint64, type: integer}
+        Index: {format: int64, type: integer}
         Node: {type: string}
         Output: {type: string}
         ServiceID: {type: string}
@@ -9217,8 +9253,8 @@ components:
       type: object
     HttpRouteEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         Hostnames:
           items: {type: string}
           type: [array, "null"]
@@ -9228,7 +9264,7 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Parents:
           items: {$ref: '#/components/schemas/ConfigReference'}
@@ -9237,12 +9273,13 @@ components:
           items: {$ref: '#/components/schemas/ConfigHTTPRule'}
           type: [array, "null"]
         Status: {$ref: '#/components/schemas/ConfigStatus'}
+      required: [Kind]
       type: object
     IngressGatewayEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Defaults: {$ref: '#/components/schemas/ConfigIngressDefaults'}
-        Hash: {format: uint64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [ingress-gateway]
           type: string
@@ -9252,24 +9289,26 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         TLS: {$ref: '#/components/schemas/ConfigGatewayTLS'}
+      required: [Kind]
       type: object
     InlineCertificateEntry:
       properties:
         Certificate: {type: string}
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [inline-certificate]
           type: string
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         PrivateKey: {type: string}
+      required: [Kind]
       type: object
     JwtProviderEntry:
       properties:
@@ -9278,9 +9317,9 @@ components:
           type: array
         CacheConfig: {$ref: '#/components/schemas/ConfigJWTCache'}
         ClockSkewSeconds: {format: int64, type: integer}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Forwarding: {$ref: '#/components/schemas/ConfigJWTForwarding'}
-        Hash: {format: uint64, type: integer}
+        Hash: {format: double, type: number}
         Issuer: {type: string}
         JSONWebKeySet: {$ref: '#/components/schemas/ConfigKeySet'}
         Kind:
@@ -9292,17 +9331,18 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
+      required: [Kind]
       type: object
     KVDetails:
       properties:
         AccessorID: {type: string}
         Author: {type: string}
-        Flags: {format: uint64, type: integer}
+        Flags: {format: int64, type: integer}
         Folder: {type: boolean}
         Key: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Note: {type: string}
         Session: {type: string}
         Size: {description: 'of the value, in bytes', format: int64, type: integer}
@@ -9311,14 +9351,14 @@ components:
       type: object
     KVEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
-        Flags: {description: opaque to the server, format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Flags: {description: opaque to the server, format: int64, type: integer}
         Key: {type: string}
         LockIndex:
           description: number of times the lock has been acquired
-          format: uint64
+          format: int64
           type: integer
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Session: {description: ID of the session that holds the lock, type: string}
         TTL:
           description: the key expires this long after its last write; "" means never
@@ -9330,14 +9370,14 @@ components:
     KVHistoryChange:
       properties:
         Action: {type: string}
-        Flags: {format: uint64, type: integer}
+        Flags: {format: int64, type: integer}
         Key: {type: string}
         Live: {type: string}
         Locked:
           description: a session holds the key's lock; only for information
           type: boolean
-        ModifyIndex: {format: uint64, type: integer}
-        Revision: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
+        Revision: {format: int64, type: integer}
         TTL: {type: string}
         Value: {format: byte, type: string}
       type: object
@@ -9347,7 +9387,7 @@ components:
         Key: {type: string}
         ModifyIndex:
           description: 0 if the key does not exist
-          format: uint64
+          format: int64
           type: integer
         Revisions:
           description: newest first
@@ -9372,7 +9412,7 @@ components:
           type: boolean
         Index:
           description: the index that the request stands for
-          format: uint64
+          format: int64
           type: integer
         Next: {description: 'the After of the next page, or ""', type: string}
         Skipped:
@@ -9424,19 +9464,19 @@ components:
       type: object
     KVReplicationStatus:
       properties:
-        Batches: {format: uint64, type: integer}
+        Batches: {format: int64, type: integer}
         Behind: {description: 'time since Synced, or ""', type: string}
         Cursor: {description: position of the full sync in progress, type: string}
         Datacenter: {description: source, type: string}
-        Deleted: {description: keys, format: uint64, type: integer}
+        Deleted: {description: keys, format: int64, type: integer}
         Destination: {type: string}
         Exclude:
           items: {type: string}
           type: [array, "null"]
-        Failures: {description: attempts, format: uint64, type: integer}
+        Failures: {description: attempts, format: int64, type: integer}
         Index:
           description: source index up to which changes are applied
-          format: uint64
+          format: int64
           type: integer
         LastError:
           description: most recent failure, even if a later attempt succeeded
@@ -9448,7 +9488,7 @@ components:
         Source: {type: string}
         SourceIndex:
           description: latest index reported by the source
-          format: uint64
+          format: int64
           type: integer
         State: {type: string}
         Synced:
@@ -9459,7 +9499,7 @@ components:
           description: where the source's keys are replicated from
           items: {$ref: '#/components/schemas/KVReplicationHop'}
           type: [array, "null"]
-        Written: {description: keys, format: uint64, type: integer}
+        Written: {description: keys, format: int64, type: integer}
       type: object
     KVReplicationStatuses:
       properties:
@@ -9471,8 +9511,8 @@ components:
       properties:
         AccessorID: {type: string}
         Author: {description: the description that the token had, type: string}
-        Flags: {format: uint64, type: integer}
-        Index: {format: uint64, type: integer}
+        Flags: {format: int64, type: integer}
+        Index: {format: int64, type: integer}
         Key: {type: string}
         Locked: {description: a session held or had held the key, type: boolean}
         Note: {type: string}
@@ -9518,7 +9558,7 @@ components:
         Bytes: {description: counted against MaxBytes, format: int64, type: integer}
         Evicted:
           description: revisions that the byte limit has evicted
-          format: uint64
+          format: int64
           type: integer
         HeldBytes:
           description: exempt from it; includes the memory overhead of each revision
@@ -9560,21 +9600,22 @@ components:
     MeshEntry:
       properties:
         AllowEnablingPermissiveMutualTLS: {type: boolean}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         HTTP: {$ref: '#/components/schemas/ConfigMeshHTTP'}
-        Hash: {format: uint64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [mesh]
           type: string
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Peering: {$ref: '#/components/schemas/ConfigMeshPeering'}
         TLS: {$ref: '#/components/schemas/ConfigMeshTLS'}
         TransparentProxy: {$ref: '#/components/schemas/ConfigMeshTransparentProxy'}
         ValidateClusters: {type: boolean}
+      required: [Kind]
       type: object
     MeshGatewayConfig:
       properties:
@@ -9586,13 +9627,13 @@ components:
           additionalProperties: {type: string}
           type: [object, "null"]
         Name: {type: string}
-        Value: {type: number}
+        Value: {format: double, type: number}
       type: object
     MetricsPointValue:
       properties:
         Name: {type: string}
         Points:
-          items: {type: number}
+          items: {format: double, type: number}
           type: [array, "null"]
       type: object
     MetricsSampledValue:
@@ -9601,13 +9642,13 @@ components:
         Labels:
           additionalProperties: {type: string}
           type: [object, "null"]
-        Max: {type: number}
-        Mean: {type: number}
-        Min: {type: number}
+        Max: {format: double, type: number}
+        Mean: {format: double, type: number}
+        Min: {format: double, type: number}
         Name: {type: string}
-        Rate: {type: number}
-        Stddev: {type: number}
-        Sum: {type: number}
+        Rate: {format: double, type: number}
+        Stddev: {format: double, type: number}
+        Sum: {format: double, type: number}
       type: object
     MetricsSummary:
       properties:
@@ -9635,7 +9676,7 @@ components:
       type: object
     Peering:
       properties:
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         ID: {type: string}
         ManualServerAddresses:
           description: dialed instead of PeerServerAddresses
@@ -9647,7 +9688,7 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         PeerCAPems:
           items: {type: string}
@@ -9716,10 +9757,10 @@ components:
       type: object
     PreparedQuery:
       properties:
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         DNS: {$ref: '#/components/schemas/PreparedDNS'}
         ID: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Service: {$ref: '#/components/schemas/PreparedService'}
         Session:
@@ -9777,7 +9818,7 @@ components:
         Code:
           description: the kind of problem, which has a section in the manual
           type: string
-        Count: {description: failures since then, format: uint64, type: integer}
+        Count: {description: failures since then, format: int64, type: integer}
         Error:
           description: the last error, which can contain text from a peer
           type: string
@@ -9801,13 +9842,13 @@ components:
       properties:
         AccessLogs: {$ref: '#/components/schemas/ConfigAccessLogs'}
         Config: {additionalProperties: true, type: object}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         EnvoyExtensions:
           items: {$ref: '#/components/schemas/ConfigExtension'}
           type: array
         Expose: {$ref: '#/components/schemas/ConfigExpose'}
         FailoverPolicy: {$ref: '#/components/schemas/ConfigFailoverPolicy'}
-        Hash: {format: uint64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [proxy-defaults]
           type: string
@@ -9816,17 +9857,18 @@ components:
           additionalProperties: {type: string}
           type: object
         Mode: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         MutualTLSMode: {type: string}
         Name: {type: string}
         PrioritizeByLocality: {$ref: '#/components/schemas/ConfigLocalityMode'}
         TransparentProxy: {$ref: '#/components/schemas/ConfigTransparentProxy'}
+      required: [Kind]
       type: object
     QueryExplanation:
       properties:
         Backend: {format: int64, type: integer}
         ConsistencyLevel: {type: string}
-        Index: {format: uint64, type: integer}
+        Index: {format: int64, type: integer}
         KnownLeader: {type: boolean}
         LastContact: {description: milliseconds, format: int64, type: integer}
         NotModified: {type: boolean}
@@ -9843,7 +9885,7 @@ components:
         DNS: {$ref: '#/components/schemas/PreparedDNS'}
         Datacenter: {type: string}
         Failovers: {format: int64, type: integer}
-        Index: {format: uint64, type: integer}
+        Index: {format: int64, type: integer}
         KnownLeader: {type: boolean}
         LastContact: {description: milliseconds, format: int64, type: integer}
         Nodes:
@@ -9868,8 +9910,8 @@ components:
           type: integer
         MaxInstances: {format: int64, type: integer}
         MaxKeys: {format: int64, type: integer}
-        MaxReadRate: {description: per second, type: number}
-        MaxWriteRate: {description: per second, type: number}
+        MaxReadRate: {description: per second, format: double, type: number}
+        MaxWriteRate: {description: per second, format: double, type: number}
         Mode: {type: string}
         Name: {type: string}
         ServicePrefix: {description: 'case-insensitive, like service names', type: string}
@@ -9892,13 +9934,16 @@ components:
           type: integer
         MaxInstances: {format: int64, type: integer}
         MaxKeys: {format: int64, type: integer}
-        MaxReadRate: {description: per second, type: number}
-        MaxWriteRate: {description: per second, type: number}
+        MaxReadRate: {description: per second, format: double, type: number}
+        MaxWriteRate: {description: per second, format: double, type: number}
         Mode: {type: string}
         Name: {type: string}
         ServicePrefix: {description: 'case-insensitive, like service names', type: string}
         Usage: {$ref: '#/components/schemas/QuotaUsage'}
-        Utilization: {description: the highest ratio of usage to limit, type: number}
+        Utilization:
+          description: the highest ratio of usage to limit
+          format: double
+          type: number
       type: object
     QuotaUsage:
       properties:
@@ -9906,12 +9951,12 @@ components:
         Bytes: {format: int64, type: integer}
         Instances: {format: int64, type: integer}
         Keys: {format: int64, type: integer}
-        ReadRate: {type: number}
-        WriteRate: {type: number}
+        ReadRate: {format: double, type: number}
+        WriteRate: {format: double, type: number}
       type: object
     RaftImported:
       properties:
-        Index: {format: uint64, type: integer}
+        Index: {format: int64, type: integer}
         NotSupported:
           additionalProperties: {format: int64, type: integer}
           type: [object, "null"]
@@ -9927,7 +9972,7 @@ components:
       properties:
         Address: {type: string}
         ID: {type: string}
-        LastIndex: {format: uint64, type: integer}
+        LastIndex: {format: int64, type: integer}
         Leader: {type: boolean}
         Node: {type: string}
         ProtocolVersion: {type: string}
@@ -9992,9 +10037,9 @@ components:
       type: object
     SamenessGroupEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         DefaultForFailover: {type: boolean}
-        Hash: {format: uint64, type: integer}
+        Hash: {format: double, type: number}
         IncludeLocal: {type: boolean}
         Kind:
           enum: [sameness-group]
@@ -10005,8 +10050,9 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
+      required: [Kind]
       type: object
     SecurityFinding:
       properties:
@@ -10036,10 +10082,10 @@ components:
         LastContact:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
-        LastIndex: {format: uint64, type: integer}
-        LastTerm: {format: uint64, type: integer}
+        LastIndex: {format: int64, type: integer}
+        LastTerm: {format: int64, type: integer}
         Leader: {type: boolean}
         Name: {type: string}
         SerfStatus: {type: string}
@@ -10055,14 +10101,14 @@ components:
     ServiceDefaultsEntry:
       properties:
         BalanceInboundConnections: {type: string}
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         Destination: {$ref: '#/components/schemas/ConfigDestination'}
         EnvoyExtensions:
           items: {$ref: '#/components/schemas/ConfigExtension'}
           type: array
         Expose: {$ref: '#/components/schemas/ConfigExpose'}
         ExternalSNI: {type: string}
-        Hash: {format: uint64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [service-defaults]
           type: string
@@ -10075,13 +10121,14 @@ components:
           additionalProperties: {type: string}
           type: object
         Mode: {type: string}
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         MutualTLSMode: {type: string}
         Name: {type: string}
         Protocol: {type: string}
         RateLimits: {$ref: '#/components/schemas/ConfigRateLimits'}
         TransparentProxy: {$ref: '#/components/schemas/ConfigTransparentProxy'}
         UpstreamConfig: {$ref: '#/components/schemas/ConfigUpstreams'}
+      required: [Kind]
       type: object
     ServiceHealth:
       properties:
@@ -10096,8 +10143,8 @@ components:
       type: object
     ServiceIntentionsEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         JWT: {$ref: '#/components/schemas/ConfigJWTRequirement'}
         Kind:
           enum: [service-intentions]
@@ -10105,11 +10152,12 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Sources:
           items: {$ref: '#/components/schemas/ConfigSource'}
           type: [array, "null"]
+      required: [Kind]
       type: object
     ServicePort:
       properties:
@@ -10122,14 +10170,14 @@ components:
         ConnectTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           format: go-duration
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         DefaultSubset: {type: string}
         Failover:
           additionalProperties: {$ref: '#/components/schemas/ConfigFailover'}
           type: object
-        Hash: {format: uint64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [service-resolver]
           type: string
@@ -10137,59 +10185,64 @@ components:
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         PrioritizeByLocality: {$ref: '#/components/schemas/ConfigLocalityMode'}
         Redirect: {$ref: '#/components/schemas/ConfigRedirect'}
         RequestTimeout:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           description: negative disables the timeout
           format: go-duration
         Subsets:
           additionalProperties: {$ref: '#/components/schemas/ConfigSubset'}
           type: object
+      required: [Kind]
       type: object
     ServiceRouterEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [service-router]
           type: string
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Routes:
           items: {$ref: '#/components/schemas/ConfigRoute'}
           type: array
+      required: [Kind]
       type: object
     ServiceSplitterEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [service-splitter]
           type: string
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Splits:
           items: {$ref: '#/components/schemas/ConfigSplit'}
           type: array
+      required: [Kind]
       type: object
     ServicemetricsEdge:
       properties:
         ClientErrors:
           description: 4xx responses per second, which include denials
+          format: double
           type: [number, "null"]
         Connections:
           description: new connections per second, for the protocol tcp
+          format: double
           type: [number, "null"]
         Datacenter: {description: empty for a peer's service, type: string}
         History:
@@ -10198,32 +10251,40 @@ components:
           type: [array, "null"]
         LatencyP50:
           description: in milliseconds; null without requests
+          format: double
           type: [number, "null"]
         LatencyP99:
           description: in milliseconds; null without requests
+          format: double
           type: [number, "null"]
         Name: {type: string}
         Peer: {type: string}
         Requests:
           description: HTTP responses per second; null without data
+          format: double
           type: [number, "null"]
         ServerErrors:
           description: 5xx responses per second
+          format: double
           type: [number, "null"]
       type: object
     ServicemetricsPoint:
       properties:
         ClientErrors:
           description: 4xx responses per second, which include denials
+          format: double
           type: [number, "null"]
         Connections:
           description: new connections per second, for the protocol tcp
+          format: double
           type: [number, "null"]
         Requests:
           description: HTTP responses per second; null without data
+          format: double
           type: [number, "null"]
         ServerErrors:
           description: 5xx responses per second
+          format: double
           type: [number, "null"]
         Time: {description: in Unix seconds, format: int64, type: integer}
       type: object
@@ -10248,9 +10309,11 @@ components:
       properties:
         ClientErrors:
           description: 4xx responses per second, which include denials
+          format: double
           type: [number, "null"]
         Connections:
           description: new connections per second, for the protocol tcp
+          format: double
           type: [number, "null"]
         History:
           description: the last 15 minutes, oldest first; empty for an edge
@@ -10258,15 +10321,19 @@ components:
           type: [array, "null"]
         LatencyP50:
           description: in milliseconds; null without requests
+          format: double
           type: [number, "null"]
         LatencyP99:
           description: in milliseconds; null without requests
+          format: double
           type: [number, "null"]
         Requests:
           description: HTTP responses per second; null without data
+          format: double
           type: [number, "null"]
         ServerErrors:
           description: 5xx responses per second
+          format: double
           type: [number, "null"]
       type: object
     Session:
@@ -10276,10 +10343,10 @@ components:
           description: legacy field for both node checks and service checks
           items: {type: string}
           type: array
-        CreateIndex: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
         ID: {type: string}
-        LockDelay: {format: nanoseconds, type: integer}
-        ModifyIndex: {format: uint64, type: integer}
+        LockDelay: {format: int64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Node: {type: string}
         NodeChecks:
@@ -10302,7 +10369,7 @@ components:
         LockDelay:
           anyOf:
             - {type: string}
-            - {type: integer}
+            - {format: int64, type: integer}
           description: how long its keys cannot be locked after the session ends; at most a minute
           format: go-duration
         Name: {type: string}
@@ -10551,15 +10618,15 @@ components:
       type: object
     TcpRouteEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [tcp-route]
           type: string
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Parents:
           items: {$ref: '#/components/schemas/ConfigReference'}
@@ -10568,22 +10635,24 @@ components:
           items: {$ref: '#/components/schemas/ConfigTCPService'}
           type: [array, "null"]
         Status: {$ref: '#/components/schemas/ConfigStatus'}
+      required: [Kind]
       type: object
     TerminatingGatewayEntry:
       properties:
-        CreateIndex: {format: uint64, type: integer}
-        Hash: {format: uint64, type: integer}
+        CreateIndex: {format: int64, type: integer}
+        Hash: {format: double, type: number}
         Kind:
           enum: [terminating-gateway]
           type: string
         Meta:
           additionalProperties: {type: string}
           type: object
-        ModifyIndex: {format: uint64, type: integer}
+        ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
         Services:
           items: {$ref: '#/components/schemas/ConfigLinkedService'}
           type: array
+      required: [Kind]
       type: object
     TopBacklog:
       properties:
@@ -10636,13 +10705,13 @@ components:
       properties:
         Blocking:
           description: blocking queries and streams that are open now
-          format: uint64
+          format: int64
           type: integer
-        Bytes: {description: received and sent, format: uint64, type: integer}
+        Bytes: {description: received and sent, format: int64, type: integer}
         Description: {description: of a token, type: string}
         Name: {description: 'for a token, its accessor ID', type: string}
-        Requests: {description: including writes, format: uint64, type: integer}
-        Writes: {format: uint64, type: integer}
+        Requests: {description: including writes, format: int64, type: integer}
+        Writes: {format: int64, type: integer}
       type: object
     TopServer:
       properties:
@@ -10714,8 +10783,8 @@ components:
       type: object
     TxnKVOp:
       properties:
-        Flags: {format: uint64, type: integer}
-        Index: {format: uint64, type: integer}
+        Flags: {format: int64, type: integer}
+        Index: {format: int64, type: integer}
         Key: {type: string}
         Session: {type: string}
         TTL: {description: TTL of a written key; "" means none, type: string}
@@ -10764,9 +10833,9 @@ components:
         Errors:
           items: {$ref: '#/components/schemas/TxnOpError'}
           type: [array, "null"]
-        Index: {format: uint64, type: integer}
+        Index: {format: int64, type: integer}
         KnownLeader: {type: boolean}
-        LastContact: {format: nanoseconds, type: integer}
+        LastContact: {format: int64, type: integer}
         NotModified: {type: boolean}
         Results:
           items: {$ref: '#/components/schemas/TxnResult'}
@@ -10824,7 +10893,7 @@ components:
           additionalProperties: {type: string}
           description: the error of each datacenter missing from Usage
           type: object
-        Index: {format: uint64, type: integer}
+        Index: {format: int64, type: integer}
         KnownLeader: {type: boolean}
         LastContact: {description: milliseconds, format: int64, type: integer}
         NotModified: {type: boolean}
@@ -10838,7 +10907,7 @@ components:
         ID: {description: a UUID, type: string}
         LTime:
           description: Lamport time, set on receipt
-          format: uint64
+          format: int64
           type: integer
         Name: {type: string}
         NodeFilter:
@@ -10878,7 +10947,7 @@ components:
       properties:
         Index:
           description: the log index of the compared states
-          format: uint64
+          format: int64
           type: integer
         Servers:
           items: {$ref: '#/components/schemas/VerifyReplica'}

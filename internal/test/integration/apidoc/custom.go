@@ -9,6 +9,7 @@ import (
 
 	"lictor/catalog"
 	aclstore "lictor/internal/acl/store"
+	"lictor/internal/mesh/ca"
 	"lictor/internal/mesh/configentry"
 )
 
@@ -16,6 +17,13 @@ import (
 func (set *schemaSet) custom(t reflect.Type) *schema {
 	if t == reflect.TypeFor[time.Duration]() {
 		return &schema{kind: "integer", format: "nanoseconds"}
+	}
+	if t == reflect.TypeFor[ca.Root]() {
+		return set.share(schemaName(t), t, func() *schema {
+			s := set.object(t)
+			s.set("SerialNumber", randomUint64())
+			return s
+		})
 	}
 	if !hasCustomJSON(t) {
 		return nil
@@ -57,9 +65,12 @@ func duration() *schema {
 	return &schema{format: "go-duration", anyOf: []*schema{{kind: "string"}, {kind: "integer"}}}
 }
 
+// randomUint64 describes an integer that often exceeds int64. A generated client can read it only as a floating-point number.
+func randomUint64() *schema { return &schema{kind: "number", format: "uint64"} }
+
 // configEntry returns a schema with one alternative for each kind of config entry.
 func (set *schemaSet) configEntry() *schema {
-	all := &schema{}
+	all := &schema{byKind: object{}}
 	for _, kind := range configentry.Kinds() {
 		content, err := (&configentry.Entry{Kind: kind, Text: "{}"}).Content()
 		if err != nil {
@@ -70,10 +81,12 @@ func (set *schemaSet) configEntry() *schema {
 			name += capitalize(word)
 		}
 		t := indirect(reflect.TypeOf(content))
+		all.byKind[kind] = schemaPrefix + name + "Entry"
 		all.anyOf = append(all.anyOf, set.share(name+"Entry", t, func() *schema {
 			s := &schema{kind: "object", fields: []field{{"Kind", &schema{kind: "string", constant: kind}}, {"Name", &schema{kind: "string"}}}}
 			s.fields = append(s.fields, set.object(t).fields...)
-			for _, stored := range []string{"Hash", "CreateIndex", "ModifyIndex"} {
+			s.set("Hash", randomUint64())
+			for _, stored := range []string{"CreateIndex", "ModifyIndex"} {
 				s.set(stored, set.of(reflect.TypeFor[uint64]()))
 			}
 			return s

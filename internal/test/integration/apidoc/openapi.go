@@ -73,9 +73,15 @@ func encodeYAML(document any) ([]byte, error) {
 	return out.Bytes(), err
 }
 
+// oldBoolean matches the words that YAML 1.1, which many tools read, takes for booleans.
+var oldBoolean = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off)$`)
+
 // restyle removes needless quotes, and keeps only short collections of scalars on one line.
 func restyle(node *yaml.Node) {
 	node.Style = 0
+	if oldBoolean.MatchString(node.Value) {
+		node.Style = yaml.DoubleQuotedStyle
+	}
 	flat, length := true, 0
 	for _, child := range node.Content {
 		restyle(child)
@@ -169,9 +175,6 @@ func queryParameter(p spec.Param) object {
 		out["allowEmptyValue"], out["schema"] = true, object{"type": "string", "enum": []string{"", "true"}}
 		return out
 	}
-	if p.Type == "integer" {
-		value.format = "uint64"
-	}
 	if p.IsRepeated {
 		value = &schema{kind: "array", element: value}
 	}
@@ -201,7 +204,11 @@ func (set *schemaSet) responses(o operation) object {
 			bodies[status] = append(bodies[status], spec.Text)
 		}
 		if bodies[status] != nil {
-			response["content"] = set.content(bodies[status]...)
+			content := set.content(bodies[status]...)
+			response["content"] = content
+			if status < 400 && len(bodies[status]) < len(when) {
+				response["content"] = optionalJSON{binaryBody(), content["application/json"]}
+			}
 		}
 		if o.Features.Has(spec.Blocking) {
 			response["headers"] = object{"X-Consul-Index": object{"$ref": "#/components/headers/Index"}}
@@ -211,16 +218,25 @@ func (set *schemaSet) responses(o operation) object {
 	return all
 }
 
-// content describes alternative bodies by content type.
+// optionalJSON is the content of a response that is empty or JSON. Generators decode the first type, and an empty body is not JSON.
+type optionalJSON struct {
+	Empty object `json:"application/octet-stream"`
+	JSON  any    `json:"application/json"`
+}
+
+func binaryBody() object { return object{"schema": &schema{kind: "string", format: "binary"}} }
+
+// content describes alternative bodies by content type. Each has a schema, because generators omit a body without one.
 func (set *schemaSet) content(bodies ...any) object {
 	out := object{}
 	var forms []*schema
 	for _, body := range bodies {
 		switch media, ok := body.(spec.Media); {
-		case media == spec.Text:
-			out[string(media)] = object{"schema": &schema{kind: "string"}}
+		case media == spec.Binary || media == "application/x-gzip":
+			// openapi-python-client omits a gzip body, unless it is also declared as plain bytes.
+			out[string(media)], out[string(spec.Binary)] = binaryBody(), binaryBody()
 		case ok:
-			out[string(media)] = object{}
+			out[string(media)] = object{"schema": &schema{kind: "string"}}
 		default:
 			forms = append(forms, set.body(body))
 		}

@@ -22,6 +22,7 @@ type schema struct {
 	fields      []field   // of an object with fixed keys
 	element     *schema   // of an array, or of an object with arbitrary keys
 	anyOf       []*schema // alternatives
+	byKind      object    // the reference to the alternative for each value of the field Kind
 }
 
 type field struct {
@@ -30,6 +31,9 @@ type field struct {
 }
 
 const schemaPrefix = "#/components/schemas/"
+
+// numberFormats has the format of each numeric type. Generators use 32 bits for any other format, also for uint64.
+var numberFormats = map[string]string{"integer": "int64", "number": "double"}
 
 // MarshalJSON encodes s as in OpenAPI 3.1.
 func (s *schema) MarshalJSON() ([]byte, error) {
@@ -57,13 +61,19 @@ func (s *schema) MarshalJSON() ([]byte, error) {
 		properties := object{}
 		for _, f := range s.fields {
 			properties[f.name] = f.schema
+			if f.schema.constant != "" { // a discriminator must be required
+				out["required"] = []string{f.name}
+			}
 		}
 		out["properties"] = properties
 	}
 	if s.constant != "" {
 		out["enum"] = []string{s.constant}
 	}
-	out.setText("format", s.format)
+	if s.byKind != nil {
+		out["discriminator"] = object{"propertyName": "Kind", "mapping": s.byKind}
+	}
+	out.setText("format", cmp.Or(numberFormats[s.kind], s.format))
 	out.setText("description", s.description)
 	return json.Marshal(out)
 }
@@ -128,10 +138,8 @@ func (set *schemaSet) of(t reflect.Type) *schema {
 			return set.object(t)
 		}
 		return set.share(schemaName(t), t, func() *schema { return set.object(t) })
-	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64, reflect.Uint8, reflect.Uint16, reflect.Uint32:
-		return &schema{kind: "integer", format: "int64"}
-	case reflect.Uint, reflect.Uint64:
-		return &schema{kind: "integer", format: "uint64"}
+	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64, reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
+		return &schema{kind: "integer"}
 	}
 	panic(fmt.Sprintf("%v has no JSON form", t))
 }

@@ -125,12 +125,11 @@ func checkResponse(ctx context.Context, in *openapi3filter.RequestValidationInpu
 	if got.body != "" && declared.Value.Content[contentType] == nil {
 		return fmt.Errorf("no body of type %s is declared for status %d", contentType, got.status)
 	}
-	if got.body == "" && contentType == "application/octet-stream" { // a restore of a Lictor snapshot
-		return nil
-	}
+	media := declared.Value.Content[contentType]
+	isOpaque := media != nil && contentType != "application/json" && media.Schema.Value.Type.Is("string") // the library decodes few such types
 	return openapi3filter.ValidateResponse(ctx, &openapi3filter.ResponseValidationInput{
 		RequestValidationInput: in, Status: got.status, Header: got.header, Body: io.NopCloser(strings.NewReader(got.body)),
-		Options: &openapi3filter.Options{IncludeResponseStatus: true},
+		Options: &openapi3filter.Options{IncludeResponseStatus: true, ExcludeResponseBody: isOpaque},
 	})
 }
 
