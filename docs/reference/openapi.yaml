@@ -861,7 +861,7 @@ paths:
                     - {type: string}
                     - {format: int64, type: integer}
                   format: go-duration
-                ExpirationTime: {format: date-time, type: string}
+                ExpirationTime: {format: rfc3339, type: string}
                 Hash:
                   format: byte
                   type: [string, "null"]
@@ -1011,7 +1011,7 @@ paths:
                     - {type: string}
                     - {format: int64, type: integer}
                   format: go-duration
-                ExpirationTime: {format: date-time, type: string}
+                ExpirationTime: {format: rfc3339, type: string}
                 Hash:
                   format: byte
                   type: [string, "null"]
@@ -1075,7 +1075,7 @@ paths:
                     - {type: string}
                     - {format: int64, type: integer}
                   format: go-duration
-                ExpirationTime: {format: date-time, type: string}
+                ExpirationTime: {format: rfc3339, type: string}
                 Hash:
                   format: byte
                   type: [string, "null"]
@@ -6808,7 +6808,7 @@ components:
         CreateIndex: {format: int64, type: integer}
         CreateTime: {format: date-time, type: string}
         Description: {type: string}
-        ExpirationTime: {format: date-time, type: string}
+        ExpirationTime: {format: rfc3339, type: string}
         Hash:
           format: byte
           type: [string, "null"]
@@ -7180,7 +7180,7 @@ components:
         CreateIndex: {format: int64, type: integer}
         CreateTime: {format: date-time, type: string}
         Description: {type: string}
-        ExpirationTime: {format: date-time, type: string}
+        ExpirationTime: {format: rfc3339, type: string}
         Hash:
           format: byte
           type: [string, "null"]
@@ -8800,7 +8800,7 @@ components:
           description: the one that a token with the role `datacenter` admits
           type: string
         Description: {type: string}
-        ExpirationTime: {format: date-time, type: string}
+        ExpirationTime: {format: rfc3339, type: string}
         ID: {type: string}
         IPAddresses:
           description: additional certificate addresses
@@ -9027,7 +9027,7 @@ components:
           description: the one that a token with the role `datacenter` admits
           type: string
         Description: {type: string}
-        ExpirationTime: {format: date-time, type: string}
+        ExpirationTime: {format: rfc3339, type: string}
         ID: {type: string}
         IPAddresses:
           description: additional certificate addresses
@@ -9078,7 +9078,7 @@ components:
         ExpandedRoles:
           items: {$ref: '#/components/schemas/ACLRole'}
           type: [array, "null"]
-        ExpirationTime: {format: date-time, type: string}
+        ExpirationTime: {format: rfc3339, type: string}
         Hash:
           format: byte
           type: [string, "null"]

@@ -142,3 +142,14 @@ func TestSerialNumberMayExceedInt64(t *testing.T) {
 		t.Errorf("SerialNumber has the type %v, want number", kind)
 	}
 }
+
+// Python rounds a date-time to microseconds, and the agent refuses an update that changes a token's expiration time.
+func TestExpirationTimeIsPlainString(t *testing.T) {
+	document := loadOpenAPI(t)
+	request := document.Paths.Value("/v1/acl/token/{accessor}").Put.RequestBody.Value.Content["application/json"].Schema
+	for _, token := range []*openapi3.SchemaRef{request, document.Components.Schemas["ACLToken"]} {
+		if s := token.Value.Properties["ExpirationTime"].Value; !s.Type.Is("string") || s.Format == "date-time" {
+			t.Errorf("ExpirationTime has the type %v and the format %q", s.Type, s.Format)
+		}
+	}
+}

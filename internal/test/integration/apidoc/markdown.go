@@ -121,7 +121,9 @@ func (set *schemaSet) describeBody(body any) string {
 }
 
 // formatNames are the formats that the reference shows in place of the JSON type.
-var formatNames = map[string]string{"byte": "base64", "date-time": "time", "go-duration": "duration", "nanoseconds": "nanoseconds", "uint64": "integer"}
+var formatNames = map[string]string{
+	"byte": "base64", "date-time": "time", "rfc3339": "time", "go-duration": "duration", "nanoseconds": "nanoseconds", "uint64": "integer",
+}
 
 // describe names a schema in a few words. It links shared schemas to their sections of page.
 func describe(s *schema, page string) string {

@@ -205,6 +205,9 @@ func (set *schemaSet) object(t reflect.Type) *schema {
 			value := set.of(f.Type)
 			value.nullable = value.nullable && !strings.Contains(options, "omit")
 			value.description = set.comments.of(t, f.Name)
+			if f.Name == "ExpirationTime" { // an update must repeat it exactly, but Python rounds a date-time to microseconds
+				value.format = "rfc3339"
+			}
 			s.set(cmp.Or(name, f.Name), value)
 		}
 	}
