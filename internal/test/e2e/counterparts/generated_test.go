@@ -44,7 +44,7 @@ func TestGeneratedPythonClient(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
-	dir, output := generateClient(t, "Python")
+	dir, output := generateClient(t, "openapi-python-client generate")
 	if strings.Contains(strings.ToLower(output), "warning") {
 		t.Errorf("the generator omitted a part of the API:\n%s", output)
 	}
@@ -57,7 +57,7 @@ func TestGeneratedGoClient(t *testing.T) {
 	if !isolated(t, "GOCACHE="+cache, "GOFLAGS="+os.Getenv("GOFLAGS"), "GOTOOLCHAIN=local", "GOPROXY=off", "CGO_ENABLED=0") {
 		return
 	}
-	dir, _ := generateClient(t, "Go")
+	dir, _ := generateClient(t, "-g go ")
 	runSlowCommand(t, dir, "go telemetry off && printf 'module example\\ngo 1.23\\n' >go.mod && go build -o client .")
 	runGeneratedClient(t, proccluster.Command{Path: filepath.Join(dir, "client"), Dir: dir})
 }
@@ -66,7 +66,7 @@ func TestGeneratedJavaClient(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
-	dir, _ := generateClient(t, "Java")
+	dir, _ := generateClient(t, "-g java ")
 	runSlowCommand(t, dir, "find lictor-java/src/main -name '*.java' >sources && javac-openapi-client -d classes @sources")
 	signatures := runSlowCommand(t, dir, "javap -cp classes org.openapitools.client.api.KeyValueStoreApi org.openapitools.client.model.KVEntry")
 	for _, want := range []string{"putKvByKey(java.lang.String, java.io.File, java.lang.Long", "java.lang.Long getFlags()"} {
@@ -76,8 +76,8 @@ func TestGeneratedJavaClient(t *testing.T) {
 	}
 }
 
-// generateClient runs the manual's command for a language in a copy of testdata/generated. It returns that directory and the output.
-func generateClient(t *testing.T, language string) (dir, output string) {
+// generateClient runs the manual's command that contains a text, in a copy of testdata/generated. It returns that directory and the output.
+func generateClient(t *testing.T, text string) (dir, output string) {
 	t.Helper()
 	dir, docs := t.TempDir(), os.DirFS("../../../../docs")
 	proccluster.Must(t, os.CopyFS(dir, os.DirFS("testdata/generated")))
@@ -86,11 +86,12 @@ func generateClient(t *testing.T, language string) (dir, output string) {
 	proccluster.Must(t, os.WriteFile(filepath.Join(dir, "openapi.yaml"), file, 0o644))
 	page, err := fs.ReadFile(docs, "guides/applications.md")
 	proccluster.Must(t, err)
-	_, rest, found := strings.Cut(strings.ReplaceAll(string(page), "\\\n", ""), "\n# "+language+": ")
-	if !found {
-		t.Fatalf("applications.md has no command for %s", language)
+	lines := strings.Split(strings.ReplaceAll(string(page), "\\\n", ""), "\n")
+	i := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, text) })
+	if i < 0 {
+		t.Fatalf("applications.md has no command with %q", text)
 	}
-	return dir, runSlowCommand(t, dir, strings.Split(rest, "\n")[1])
+	return dir, runSlowCommand(t, dir, lines[i])
 }
 
 // runSlowCommand runs a shell command that may need more than proccluster.Timeout on a busy machine, and returns its output.
