@@ -35,8 +35,9 @@ func (m *Mux) warnRefused(from net.Addr, reason error) {
 }
 
 // reportHandshake reports a failed handshake, unless the peer only disconnected or stayed silent, as a load balancer's probe does.
+// An undecryptable record counts as a disconnect: an agent sends one when it closes a connection after a write has timed out.
 func (m *Mux) reportHandshake(from net.Addr, err error) {
-	if tlsconfig.ExplainRefusal(err) != nil {
+	if tlsconfig.ExplainRefusal(err) != nil && tlsconfig.Classify(err) != tlsconfig.OwnAlert {
 		m.limits.Problems.Refuse(problem.RPCHandshakeFailed, socket.HostOf(from), err)
 	}
 }
