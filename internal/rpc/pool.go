@@ -206,14 +206,19 @@ func (p *Pool) getOrDial(t Target) (*poolEntry, error) {
 func (p *Pool) connect(ctx context.Context, entry *poolEntry) {
 	defer entry.cancel()
 	conn, frames, err := p.dial(ctx, entry.target, ProtocolCalls)
-	if p.config.OnDial != nil {
-		p.config.OnDial(entry.target, err)
-	}
 	if err == nil {
+		if p.config.OnDial != nil {
+			p.config.OnDial(entry.target, nil)
+		}
 		configureSocket(conn)
 		entry.conn = newClientConn(p, entry, conn, frames)
 	}
-	if entry.err = err; !p.publish(entry) {
+	entry.err = err
+	current := p.publish(entry)
+	if err != nil && p.config.OnDial != nil { // it may log, so the callers get the failure first
+		p.config.OnDial(entry.target, err)
+	}
+	if !current {
 		if err == nil {
 			conn.Close()
 		}

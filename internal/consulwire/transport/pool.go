@@ -113,6 +113,9 @@ func ping(ctx context.Context, mux *yamux.Session) error {
 func (p *Pool) run(t rpc.Target, s *session) {
 	mux, err := p.connect(s.ctx, t)
 	if p.OnDial != nil && s.ctx.Err() == nil {
+		if err != nil { // OnDial may log, so the callers get the failure first. The session stays listed, to keep the reports in order
+			s.close(err)
+		}
 		p.OnDial(t, err)
 	}
 	if err == nil {
