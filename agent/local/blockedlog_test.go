@@ -53,3 +53,44 @@ func TestBlockedSyncLogDoesNotLockTheState(t *testing.T) {
 		})
 	}
 }
+
+// A lineFunc is called with each line of a log.
+type lineFunc func(line string)
+
+func (f lineFunc) Write(line []byte) (int, error) {
+	f(string(line))
+	return len(line), nil
+}
+
+func TestRegistrationWarningsDoNotLockTheState(t *testing.T) {
+	var observe lineFunc
+	configure := func(c *Config) {
+		c.Log = slog.New(slog.NewTextHandler(lineFunc(func(line string) {
+			if strings.Contains(line, "check moved") || strings.Contains(line, "this node's own") {
+				observe(line)
+			}
+		}), nil))
+	}
+	running(t, configure, func(b *fixture) {
+		lines := 0
+		observe = func(line string) {
+			lines++
+			for tries := 0; !b.mu.TryLock(); tries++ { // the syncer may hold it briefly
+				if tries == 10_000_000 {
+					b.t.Errorf("the state is locked while it logs %s", line)
+					return
+				}
+				runtime.Gosched()
+			}
+			b.mu.Unlock()
+		}
+		for name, id := range map[string]string{"shop": "shared", "cart": "shared", "web": serfHealth} {
+			check := ttl(time.Minute)
+			check.ID = id
+			b.register(&catalog.ServiceDefinition{Name: name, Checks: []*catalog.CheckDefinition{check}})
+		}
+		if lines != 2 {
+			b.t.Errorf("got %d warnings, want one for the moved check and one for the reserved ID", lines)
+		}
+	})
+}

@@ -3,9 +3,9 @@ package local
 import (
 	"context"
 	"strings"
-	"sync"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/logmutex"
 	"lictor/internal/foundation/retry"
 )
 
@@ -15,7 +15,7 @@ type inventory struct {
 	lifetime context.Context // ends at Stop
 	startup  *startup        // nil once New has returned
 
-	mu       sync.Mutex // guards the next two fields and the table's entries; never held during I/O
+	mu       logmutex.Mutex // guards the next two fields and the table's entries; never held during I/O
 	table    *table
 	settings Settings
 

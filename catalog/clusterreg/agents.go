@@ -3,6 +3,8 @@ package clusterreg
 import (
 	"log/slog"
 	"time"
+
+	"lictor/internal/foundation/logmutex"
 )
 
 const (
@@ -26,6 +28,7 @@ type Member struct {
 
 // agents is what the leader knows about the agents that take heartbeats. TTLs.mu guards it, and its times are those of the queue.
 type agents struct {
+	mu     *logmutex.Mutex // TTLs.mu
 	log    *slog.Logger
 	byName map[string]*agent // bounded by the gossip pool
 
@@ -80,7 +83,7 @@ func (s *agents) report(r *Report, now time.Time) {
 	case a == nil:
 		return
 	case a.lost:
-		s.log.Info("an agent forwards heartbeats again", "node", a.Name)
+		s.mu.LogLater(s.log.Info, "an agent forwards heartbeats again", "node", a.Name)
 		a.lost, a.returned = false, now
 	case a.epoch != 0 && a.epoch != r.Epoch:
 		s.recordLoss(now)
@@ -138,7 +141,7 @@ func (s *agents) lose(a *agent) {
 	}
 	a.lost = true
 	s.recordLoss(a.reported)
-	s.log.Warn("extended the TTLs of cluster registrations, because an agent stopped forwarding heartbeats", "node", a.Name)
+	s.mu.LogLater(s.log.Warn, "extended the TTLs of cluster registrations, because an agent stopped forwarding heartbeats", "node", a.Name)
 }
 
 // recordLoss records that an agent began to lose heartbeats at a time.

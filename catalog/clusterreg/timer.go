@@ -90,7 +90,8 @@ func (t *TTLs) checkCountdown(e *timer, now time.Time) {
 	}
 	e.keepUntil = now.Add(recheckInterval + outageGrace + e.ttl())
 	if t.warnings.Allow("postponed") {
-		t.Logger.Warn("postponed the deregistration of critical services, because their agents or their load balancer may be down", "check", e.def.CheckID)
+		t.mu.LogLater(t.Logger.Warn, "postponed the deregistration of critical services, because their agents or their load balancer may be down",
+			"check", e.def.CheckID)
 	}
 }
 
