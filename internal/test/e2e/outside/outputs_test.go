@@ -122,6 +122,9 @@ func TestAuditRecordsRequestNoAttributes(t *testing.T) {
 	if n := h.shares[0].getattrs.Load() - before; n > 0 {
 		t.Errorf("writing records caused %d requests for attributes", n)
 	}
+	if proccluster.Run(t, "stat", dir+"/audit.json"); h.shares[0].getattrs.Load() == before {
+		t.Error("the mount does not count requests for attributes")
+	}
 }
 
 // outputReader reads the agent's standard output and error from a pipe, and appends them to the agent's usual log.
