@@ -67,12 +67,23 @@ func TestGeneratedJavaClient(t *testing.T) {
 		return
 	}
 	dir, _ := generateClient(t, "-g java ")
-	runSlowCommand(t, dir, "find lictor-java/src/main -name '*.java' >sources && javac-openapi-client -d classes @sources")
-	signatures := runSlowCommand(t, dir, "javap -cp classes org.openapitools.client.api.KeyValueStoreApi org.openapitools.client.model.KVEntry")
-	for _, want := range []string{"putKvByKey(java.lang.String, java.io.File, java.lang.Long", "java.lang.Long getFlags()"} {
-		if !strings.Contains(signatures, want) {
-			t.Errorf("the client lacks %s:\n%s", want, signatures)
-		}
+	runSlowCommand(t, dir, "find lictor-java/src/main -name '*.java' >sources && javac-openapi-client @sources")
+	runSlowCommand(t, dir, "javac-openapi-client -Xlint:all,-classfile -Werror Main.java")
+
+	// A client that compiles can still send something else than the file's content.
+	agent := proccluster.NewDevAgent(t, "")
+	agent.Ports["http"] = 8500
+	proccluster.Must(t, agent.Start())
+	api := proccluster.NewAPI("http://127.0.0.1:8500", nil)
+	proccluster.Eventually(t, "the agent accepts writes", func() error { return api.Put("probe", "1") })
+	runSlowCommand(t, dir, "java-openapi-client Main")
+	var entries []struct {
+		Flags uint64
+		Value []byte
+	}
+	proccluster.Must(t, api.Call("GET", "/v1/kv/hello/greeting", nil, &entries))
+	if got := entries[0]; string(got.Value) != "ahoy" || got.Flags != 0x2ddccbc058a50c18 {
+		t.Errorf("the key has the value %q and the flags %#x", got.Value, got.Flags)
 	}
 }
 
