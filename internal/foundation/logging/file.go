@@ -35,10 +35,8 @@ func OpenFile(c FileConfig) (*File, error) {
 // partial line, and the next call reopens the file, so a temporarily full disk does not require a restart.
 func (f *File) Write(line []byte) error {
 	r := f.out
-	if r.file != nil && !r.special && !hasCachedLink(r.file) {
-		r.closeIfDeleted()
-	}
-	if r.file == nil {
+	if r.file != nil && !r.special && !hasCachedLink(r.file) && r.closeIfDeleted() {
+		// A directory that is missing for another reason may be on an unmounted volume, which would hide a new one when it returns.
 		_ = os.MkdirAll(filepath.Dir(r.path), privateDirectoryMode) // if this fails, so does opening the file
 	}
 	err := r.write(line)

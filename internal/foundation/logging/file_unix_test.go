@@ -63,6 +63,23 @@ func TestSeparateLogStaysInMovedFile(t *testing.T) {
 	}
 }
 
+// Moving the directory stands in for unmounting its volume. A new directory would take the records, and the volume would then hide it.
+func TestSeparateLogWaitsForUnmountedDirectory(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "audit")
+	path := filepath.Join(dir, "a.json")
+	f := openSeparateLog(t, logging.FileConfig{Path: path, Mode: 0o600, MaxBytes: 1})
+	must(t, f.Write([]byte("first\n")), os.Rename(dir, dir+".unmounted"))
+	for range 2 { // the first write closes the file for rotation
+		if err := f.Write([]byte("lost\n")); err == nil {
+			t.Fatal("the write succeeded")
+		}
+	}
+	must(t, os.Rename(dir+".unmounted", dir), f.Write([]byte("second\n")))
+	if got := read(t, path); got != "second\n" {
+		t.Errorf("the file has %q", got)
+	}
+}
+
 func TestSeparateLogStaysInDeletedPipe(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.json")
 	must(t, syscall.Mkfifo(path, 0o600))

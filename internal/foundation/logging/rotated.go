@@ -215,12 +215,14 @@ func (r *rotatingFile) close() error {
 	return err
 }
 
-// closeIfDeleted makes the next write open the path again if the open file was deleted.
-func (r *rotatingFile) closeIfDeleted() {
-	if r.isDeleted() {
-		_ = r.close() // its content is gone anyway
-		r.size = 0    // so that its successor is not rotated in its place
+// closeIfDeleted makes the next write open the path again if the open file was deleted, and reports whether it was.
+func (r *rotatingFile) closeIfDeleted() bool {
+	if !r.isDeleted() {
+		return false
 	}
+	_ = r.close() // its content is gone anyway
+	r.size = 0    // so that its successor is not rotated in its place
+	return true
 }
 
 // nameParts returns the parts of a rotated file's path before and after the timestamp.
