@@ -52,12 +52,12 @@ func (f *fakeLocks) Put(_ context.Context, path string, body []byte) ([]byte, er
 			return nil, err
 		}
 		f.key.Session, f.key.Value = ops[1].KV.Session, ops[1].KV.Value
-	case "/v1/session/destroy/s":
-		if f.key.Session == "s" {
+	case "/v1/session/destroy/session-1":
+		if f.key.Session == "session-1" {
 			f.key.Session = ""
 		}
 	}
-	return []byte(`{"ID": "s"}`), nil
+	return []byte(`{"ID": "session-1"}`), nil
 }
 
 func TestSingletonTellsQuotaRefusalFromLostRace(t *testing.T) {
@@ -148,7 +148,7 @@ func (l losingLocks) Get(ctx context.Context, q Request) (Response, error) {
 }
 
 func (l losingLocks) Put(ctx context.Context, path string, body []byte) ([]byte, error) {
-	if path == "/v1/session/renew/s" {
+	if path == "/v1/session/renew/session-1" {
 		return nil, l.renewal
 	}
 	return l.fakeLocks.Put(ctx, path, body)
@@ -157,7 +157,7 @@ func (l losingLocks) Put(ctx context.Context, path string, body []byte) ([]byte,
 func TestSingletonReportsWhyItLostTheLock(t *testing.T) {
 	for want, api := range map[string]losingLocks{
 		"the session was invalidated; the leader's log": {sessions: `[]`},
-		"the session still exists":                      {sessions: `[{"ID": "s"}]`},
+		"the session still exists":                      {sessions: `[{"ID": "session-1"}]`},
 		"has the reason if the session was invalidated": {},
 		"for 10s: the agent stopped answering":          {renewal: context.DeadlineExceeded},
 		"requests to the agent fail: refused; see":      {renewal: errors.New("refused")},
