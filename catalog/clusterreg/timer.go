@@ -33,6 +33,8 @@ type timer struct {
 	// writing is set while a write for the check is in flight, and closed after it. Without it, a heartbeat could find the check
 	// passing and write nothing just before an expiry commits.
 	writing chan struct{}
+	// unsettled means that a write may still commit although it has returned. The next heartbeat is then written after it.
+	unsettled bool
 }
 
 func (e *timer) ttl() time.Duration { return time.Duration(e.def.Target.TTL) }

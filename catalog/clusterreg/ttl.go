@@ -2,6 +2,7 @@ package clusterreg
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -182,7 +183,7 @@ func (t *TTLs) record(h *Heartbeat, source string) (heartbeatStep, error) {
 		return heartbeatStep{wait: e.writing}, nil
 	}
 	output := checkrule.StoredOutput(checkrule.HeartbeatOutput(h.Output, t.OutputMaxSize, d.OutputMaxSize), t.DiscardOutput())
-	if e.output.Observe(row, h.Status, output, t.UpdateInterval, now) != checkrule.Write {
+	if e.output.Observe(row, h.Status, output, t.UpdateInterval, now) != checkrule.Write && !e.unsettled {
 		return heartbeatStep{}, nil
 	}
 	w := e.beginWrite(row.Result(h.Status, output))
@@ -214,6 +215,7 @@ func (t *TTLs) write(ctx context.Context, writes []write) ([]catalog.CheckResult
 	for _, w := range writes {
 		close(w.timer.writing)
 		w.timer.writing = nil
+		w.timer.unsettled = err != nil && (w.timer.unsettled || errors.Is(err, state.ErrOutcomeUnknown))
 	}
 	applied, _ := result.([]catalog.CheckResult)
 	return applied, err
