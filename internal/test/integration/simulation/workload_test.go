@@ -301,7 +301,7 @@ func (c *client) lookUpHTTP(p *process, dc string) bool {
 func (c *client) lookUpDNS(p *process, dc string) bool {
 	e := c.history.begin(p, event{action: lookup, dc: dc, key: "service", query: "stable.service." + dc + ".consul.", mode: "DNS"})
 	reply, err := p.resolve(e.query, pick(c.rng, []uint16{dns.TypeA, dns.TypeSRV}))
-	// A restarted server may not know the other datacenter yet (internal/test/e2e/conformance/DIFFERENCES.md).
+	// A restarted server may not know the other datacenter until it has rejoined the WAN.
 	if err != nil || (reply.Rcode == dns.RcodeNameError && dc != p.node.dc) {
 		return false
 	}
