@@ -27,8 +27,34 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-// codeWords matches the configuration keys and variables in advice.
-var codeWords = regexp.MustCompile(`\b[\w.]*_[\w.]*\w`)
+// codeWords matches the commands, permissions, configuration keys and names in advice.
+var codeWords = regexp.MustCompile(strings.Join([]string{
+	`lictor (?:(?:cluster|init|troubleshoot|connect ca|connect) [\w-]+|acl set-agent-token agent TOKEN|check-security|join)(?: -[\w=]+)*`,
+	`ulimit -n`,
+	`https://`,
+	`\b\w+:(?:read|write)\b`,
+	`\b(?:acl|ports|server)\.[\w.]*\w`,
+	`\b[\w.]*_[\w.]*\w(?: = true)?`,
+}, "|"))
+
+// procedures names the section of docs/operations that continues the advice for a code.
+var procedures = map[Code]struct{ title, target string }{
+	"certificate_invalid":  {"what expires", "rotation.md#what-expires"},
+	"certificate_expiring": {"what expires", "rotation.md#what-expires"},
+	"address_unusable":     {"the advertise address", "deployment.md#advertise-address"},
+	"join_failed":          {"an agent does not join", "troubleshooting.md#an-agent-does-not-join"},
+	"wan_join_failed":      {"failures between datacenters", "datacenters.md#failures"},
+	"clock_skew":           {"a clock was ahead", "runbook.md#a-clock-was-ahead"},
+	"no_servers":           {"an agent does not join", "troubleshooting.md#an-agent-does-not-join"},
+	"no_leader":            {"outage recovery", "runbook.md#outage-recovery"},
+	"server_probe_failed":  {"a server is slow or unreachable", "troubleshooting.md#a-server-is-slow-or-unreachable"},
+	"sync_failed":          {"the catalog does not match an agent", "troubleshooting.md#the-catalog-does-not-match-an-agent"},
+	"replication_failed":   {"ACL and config entry replication", "datacenters.md#acl-and-config-entry-replication"},
+	"backup_failed":        {"scheduled backups", "backup.md#scheduled-backups"},
+	"audit_failed":         {"the audit log", "security.md#audit-log"},
+	"connection_limit":     {"connection and rate limits", "security.md#connection-and-rate-limits"},
+	"proxy_waiting":        {"a mesh call fails", "troubleshooting.md#a-mesh-call-fails"},
+}
 
 func referencePage(t *testing.T) string {
 	intro, err := os.ReadFile("testdata/intro.tmpl")
@@ -45,7 +71,14 @@ func referencePage(t *testing.T) string {
 			when += ", alerts"
 		}
 		text := fmt.Sprintf("%s%s (%s). %s", strings.ToUpper(k.Summary[:1]), k.Summary[1:], when, k.Advice)
-		page += fmt.Sprintf("\n## %s\n\n%s\n", k.Code, codeWords.ReplaceAllString(text, "`$0`"))
+		text = codeWords.ReplaceAllString(text, "`$0`")
+		if strings.Contains(text, " lictor ") {
+			t.Errorf("the advice for %s has a command that codeWords does not match: %s", k.Code, text)
+		}
+		if p, ok := procedures[k.Code]; ok {
+			text += fmt.Sprintf(" See [%s](../operations/%s).", p.title, p.target)
+		}
+		page += fmt.Sprintf("\n## %s\n\n%s\n", k.Code, text)
 	}
 	return page
 }
