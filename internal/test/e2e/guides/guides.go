@@ -3,7 +3,10 @@
 //
 // It covers README.md, every page in docs/guides, and any other page in docs that has a directive, except those of the production suite.
 // Each page gets one bash, its own network and process namespaces, and a temporary directory with links to bin/lictor, Makefile, dist and docs.
-// The binary is also in PATH, and make does not rebuild it. README.md and getting-started.md also run in an interactive zsh.
+// The binary is also in PATH, and make does not rebuild it. README.md also runs in an interactive zsh.
+//
+// RUN=in-order follows all of docs/guides in the order of their links, in one interactive zsh and one directory. There, only getting started
+// puts the binary in PATH, and another terminal inherits no variables. A guide must stop its background jobs and unset its CONSUL_ variables.
 //
 // Package manual describes the code blocks, the directives and the comparison. In a condition, "ready [PORT]" succeeds once the
 // agent on that HTTP port has a leader and a server is in the catalog, and "opens URL" once that address serves a web page.

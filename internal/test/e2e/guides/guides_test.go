@@ -50,17 +50,20 @@ func TestPages(t *testing.T) {
 				}
 			}
 			startShell(t, repo).RunPage(t, parsed)
-			if page == "README.md" || page == "docs/guides/getting-started.md" {
+			if page == "README.md" {
 				t.Run("zsh", func(t *testing.T) { startZsh(t, repo).RunPage(t, parsed) })
 			}
 		})
 	}
 }
 
+// makeFunction keeps make from rebuilding the binary.
+const makeFunction = `make() { command make --old-file=build "$@"; }`
+
 // With ACLs, the catalog looks empty without a token, so ready also accepts a denied request.
 const prelude = `
 ip link set lo up || exit
-make() { command make --old-file=build "$@"; }
+` + makeFunction + `
 opens() { curl -fsS "$1" | grep -i '<!doctype html>'; }
 ready() {
   curl -fsS "localhost:${1:-8500}/v1/agent/ready" || return
