@@ -137,16 +137,23 @@ func (l *load) report(t *testing.T) {
 }
 
 // checkWrites fails the test if an acknowledged write is missing.
-func (l *load) checkWrites(t *testing.T) {
+func (l *load) checkWrites(t *testing.T) { l.checkKeys(t, l.acknowledged()) }
+
+// acknowledged returns the keys of the writes that have succeeded so far.
+func (l *load) acknowledged() []string {
 	l.mu.Lock()
-	written := slices.Clone(l.written)
-	l.mu.Unlock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.written)
+}
+
+// checkKeys fails the test if one of the load's keys is missing.
+func (l *load) checkKeys(t *testing.T, written []string) {
 	var stored []string
 	proccluster.Eventually(t, "the load's keys are read", func() error {
 		return l.site.api(t, clientAddr).Call("GET", "/v1/kv/load/?keys&consistent", nil, &stored)
 	})
 	t.Logf("%d writes were acknowledged", len(written))
-	if lost := slices.DeleteFunc(written, func(key string) bool { return slices.Contains(stored, key) }); len(lost) > 0 {
+	if lost := slices.DeleteFunc(slices.Clone(written), func(key string) bool { return slices.Contains(stored, key) }); len(lost) > 0 {
 		t.Errorf("acknowledged writes are lost: %q", lost)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"lictor/internal/test/kit/manual"
-	"lictor/internal/test/kit/proccluster"
 )
 
 func TestWalkthroughHasAtMostTenCommands(t *testing.T) {
@@ -28,12 +27,6 @@ func TestWalkthroughHasAtMostTenCommands(t *testing.T) {
 			t.Errorf("a step has several commands:\n%s", command)
 		}
 	}
-}
-
-func TestPlainCluster(t *testing.T) {
-	inParallel(t, func(t *testing.T) {
-		bootSite(t, proccluster.Binary()).shell.RunPage(t, readPage(t, "plain-cluster.md"))
-	})
 }
 
 // TestManual runs the pages for a cluster with enrollment.

@@ -33,7 +33,7 @@ type site struct {
 	shell  *manual.Shell
 	dir    string // the shell's working directory
 	token  string // the management token
-	caFile string
+	caFile string // empty in a cluster without TLS
 
 	cli       string // the administrator's lictor, a symbolic link
 	hostsDir  string // tells the ssh stand-in about the hosts
@@ -133,7 +133,12 @@ func (s *site) api(t *testing.T, addr string) *proccluster.API {
 	return api
 }
 
-func (s *site) openAPI(addr string) (*proccluster.API, error) { return newAPI(addr, s.caFile, s.token) }
+func (s *site) openAPI(addr string) (*proccluster.API, error) {
+	if s.caFile == "" {
+		return proccluster.NewAPI("http://"+addr+":8500", nil), nil
+	}
+	return newAPI(addr, s.caFile, s.token)
+}
 
 func newAPI(addr, caFile, token string) (*proccluster.API, error) {
 	pem, err := os.ReadFile(caFile)
