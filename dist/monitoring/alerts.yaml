@@ -53,7 +53,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.dc }} has no Raft leader"
-          description: Writes fail. Run lictor troubleshoot leader.
+          description: Writes fail. Run lictor troubleshoot leader. See docs/operations/runbook.md#outage-recovery
       - alert: LictorDatacenterDown
         expr: count by (dc) (up{job="lictor"}) unless count by (dc) (consul_server_isLeader{job="lictor"})
         for: 2m
@@ -67,7 +67,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A server in {{ $labels.dc }} is unhealthy"
-          description: Run lictor operator autopilot state.
+          description: >-
+            Run lictor operator autopilot state.
+            See docs/operations/servers.md#replace-a-server or, without enrollment, docs/operations/plain-cluster.md#replace-a-server
       - alert: LictorNoFailureTolerance
         expr: max by (dc) (consul_autopilot_failure_tolerance{job="lictor"}) == 0
         for: 10m
@@ -77,6 +79,7 @@ groups:
           description: >-
             Repair or add a server.
             This alert always fires with fewer than three voters.
+            See docs/operations/servers.md#add-a-server or, without enrollment, docs/operations/plain-cluster.md#add-a-server
       - alert: LictorLeaderFlapping
         expr: sum by (dc) (resets(consul_server_isLeader{job="lictor"}[15m])) > 3
         labels: {severity: warning}
@@ -277,7 +280,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Scheduled snapshots failed on {{ $labels.instance }} in the last hour"
-          description: Read the check output of the consul-snapshot service.
+          description: Read the check output of the consul-snapshot service. See docs/operations/backup.md#scheduled-backups
       - alert: LictorBackupStale
         expr: min by (dc) (consul_snapshot_agent_age{job="lictor"}) > 26 * 3600
         for: 5m
@@ -287,6 +290,7 @@ groups:
           description: >-
             Read the check output of the consul-snapshot service.
             The threshold allows for daily backups, so lower it if yours are hourly.
+            See docs/operations/backup.md#scheduled-backups
       - alert: LictorReplicationFailing
         expr: >-
           consul_leader_replication_acl_policies_status{job="lictor"} == 0

@@ -141,7 +141,7 @@ tests:
           - exp_labels: {severity: critical, dc: bad}
             exp_annotations:
               summary: bad has no Raft leader
-              description: Writes fail. Run lictor troubleshoot leader.
+              description: Writes fail. Run lictor troubleshoot leader. See docs/operations/runbook.md#outage-recovery
   - name: DatacenterDown
     interval: 1m
     input_series:
@@ -170,7 +170,9 @@ tests:
           - exp_labels: {severity: warning, dc: bad}
             exp_annotations:
               summary: A server in bad is unhealthy
-              description: Run lictor operator autopilot state.
+              description: >-
+                Run lictor operator autopilot state.
+                See docs/operations/servers.md#replace-a-server or, without enrollment, docs/operations/plain-cluster.md#replace-a-server
   - name: NoFailureTolerance
     interval: 1m
     input_series:
@@ -187,6 +189,7 @@ tests:
               description: >-
                 Repair or add a server.
                 This alert always fires with fewer than three voters.
+                See docs/operations/servers.md#add-a-server or, without enrollment, docs/operations/plain-cluster.md#add-a-server
   - name: LeaderFlapping
     interval: 1m
     input_series:
@@ -594,11 +597,11 @@ tests:
           - exp_labels: {severity: warning, dc: bad, job: lictor, instance: b}
             exp_annotations:
               summary: Scheduled snapshots failed on b in the last hour
-              description: Read the check output of the consul-snapshot service.
+              description: Read the check output of the consul-snapshot service. See docs/operations/backup.md#scheduled-backups
           - exp_labels: {severity: warning, dc: bad, job: lictor, instance: a}
             exp_annotations:
               summary: Scheduled snapshots failed on a in the last hour
-              description: Read the check output of the consul-snapshot service.
+              description: Read the check output of the consul-snapshot service. See docs/operations/backup.md#scheduled-backups
   - name: BackupStale
     interval: 1m
     input_series:
@@ -615,6 +618,7 @@ tests:
               description: >-
                 Read the check output of the consul-snapshot service.
                 The threshold allows for daily backups, so lower it if yours are hourly.
+                See docs/operations/backup.md#scheduled-backups
   - name: ReplicationFailing
     interval: 1m
     input_series:
