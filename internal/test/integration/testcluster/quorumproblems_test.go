@@ -32,7 +32,7 @@ func TestLostQuorumIsNoFailedJoin(t *testing.T) {
 				}
 				c.Sleep(3 * time.Minute)
 				survivor.awaitRootCause(problem.NoLeader, "is unreachable")
-				survivor.awaitRootCause(problem.JoinIncomplete, "10.0.0.2")
+				survivor.awaitRootCause(problem.JoinIncomplete, "failed to join 10.0.0.") // a rejoin keeps the error of either peer
 				if text := survivor.Problems.LastError(problem.JoinFailed); text != "" {
 					c.Errorf("the survivor reports join_failed: %s", text)
 				}
