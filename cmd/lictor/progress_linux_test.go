@@ -28,7 +28,9 @@ func onTerminal(t *testing.T, columns uint16, until string, do func(context.Cont
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+	done := make(chan struct{})
 	go func() {
+		defer close(done)
 		defer tty.Close()
 		do(ctx, &cli.Console{Out: tty, Err: tty})
 	}()
@@ -39,6 +41,7 @@ func onTerminal(t *testing.T, columns uint16, until string, do func(context.Cont
 			cancel()
 		}
 	}
+	<-done
 	return raw.String()
 }
 
