@@ -8,9 +8,10 @@ import (
 
 func TestDetect(t *testing.T) {
 	const join = `retry_join = ["s1:8301", "s2"]`
+	const key = `encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=" ` // allows a public address
 	for _, row := range []struct{ name, hcl, host, routes, want, warning string }{
 		{"private", join, "lo=127.0.0.1 eth0=8.8.8.8 eth1=10.0.0.1", "s1=8.8.8.8", "10.0.0.1", ""},
-		{"public", "", "eth0=8.8.8.8", "", "8.8.8.8", "public address 8.8.8.8"},
+		{"public", "", "eth0=8.8.8.8", "", "8.8.8.8", ""},
 		{"shared", "", "eth0=100.64.0.1 eth1=8.8.8.8", "", "100.64.0.1", ""},
 		{"interface down", "", "down=192.168.0.1 eth0=10.0.0.1", "", "10.0.0.1", ""},
 		{"only interface down", "", "down=10.0.0.1", "", "10.0.0.1", "which is down"},
@@ -22,7 +23,7 @@ func TestDetect(t *testing.T) {
 		{"lone server", join + " server = true bootstrap_expect = 1", "", "", "127.0.0.1", "loopback"},
 		{"one of three servers", join + " server = true bootstrap_expect = 3", "", "", "wait", ""},
 		{"public and bridge", "", "eth0=8.8.8.8 docker0=172.17.0.1", "", "172.17.0.1", "a bridge"},
-		{"public and bridge, routed", join, "eth0=8.8.8.8 docker0=172.17.0.1", "s1=8.8.8.8", "8.8.8.8", "public"},
+		{"public and bridge, routed", join, "eth0=8.8.8.8 docker0=172.17.0.1", "s1=8.8.8.8", "8.8.8.8", ""},
 		{"servers on the bridge", join, "eth0=10.0.0.1 docker0=172.17.0.1", "s1=172.17.0.1", "172.17.0.1", ""},
 		{"several", "", "eth0=10.0.0.1 eth1=10.1.0.1", "", "several addresses: 10.0.0.1, 10.1.0.1", ""},
 		{"several, routed", join, "eth0=10.0.0.1 eth1=10.1.0.1", "s1=10.1.0.1 s2=127.0.0.1", "10.1.0.1", ""},
@@ -34,7 +35,7 @@ func TestDetect(t *testing.T) {
 		{"no network", join, "eth0=169.254.0.1", "s1=127.0.0.1", "wait", ""},
 		{"bridge before network", join, "docker0=172.17.0.1 down=10.0.0.1", "", "wait", ""},
 		{"virtual address", "", "lo=10.0.0.100 eth0=10.0.0.1", "", "10.0.0.1", ""},
-		{"virtual addresses and public", "", "lo=10.0.0.100 kube-ipvs0=10.96.0.1 eth0=8.8.8.8", "", "8.8.8.8", "public"},
+		{"virtual addresses and public", "", "lo=10.0.0.100 kube-ipvs0=10.96.0.1 eth0=8.8.8.8", "", "8.8.8.8", ""},
 		{"virtual address as a target", join, "lo=10.0.0.100 eth0=10.0.0.1", "s1=10.0.0.100 s2=10.0.0.1", "10.0.0.1", ""},
 		{"virtual IPv6 address", `bind_addr = "::"`, "lo0=2001:db8::5 eth0=2001:db8::6", "", "2001:db8::6", ""},
 		{"virtual address and several", "", "lo=10.0.0.100 eth0=10.0.0.1 eth1=10.1.0.1", "", "several addresses: 10.0.0.1, 10.1.0.1", ""},
@@ -43,13 +44,13 @@ func TestDetect(t *testing.T) {
 		{"bridge as uplink", join, "virbr0=10.0.0.1", "192.0.2.1=10.0.0.1", "10.0.0.1", "a bridge"},
 		{"bridge as uplink, cloud query", `retry_join = ["provider=aws"]`, "docker0=172.17.0.1 virbr0=10.0.0.1", "192.0.2.1=10.0.0.1", "10.0.0.1", "a bridge"},
 		{"target's interface down", `retry_join = ["10.0.0.9:8301"]`, "eth0=8.8.8.8 down=10.0.0.1", "10.0.0.9=8.8.8.8", "10.0.0.1", "which is down"},
-		{"other interface down", `retry_join = ["10.1.0.9"]`, "eth0=8.8.8.8 down=10.0.0.1", "10.1.0.9=8.8.8.8", "8.8.8.8", "public"},
+		{"other interface down", `retry_join = ["10.1.0.9"]`, "eth0=8.8.8.8 down=10.0.0.1", "10.1.0.9=8.8.8.8", "8.8.8.8", ""},
 		{"NAT", join + ` advertise_addr = "8.8.8.8"`, "", "", "8.8.8.8", ""},
 		{"IPv6 only", join, "eth0=fd00::1", "s1=fd00::1", "fd00::1", ""},
 		{"IPv6", `bind_addr = "::"`, "eth0=fe80::1 eth0=fd00::1 eth0=2001:db8::5", "", "2001:db8::5", ""},
 		{"several IPv6", `bind_addr = "::"`, "eth0=2001:db8::5 eth0=2001:db8::6", "", "several addresses: 2001:db8::5, 2001:db8::6", ""},
 	} {
-		l := mustLoad(t, Options{Fragments: []string{`data_dir = "/x" ` + row.hcl},
+		l := mustLoad(t, Options{Fragments: []string{`data_dir = "/x" ` + key + row.hcl},
 			Interfaces: func() ([]HostAddr, error) { return parseHostAddrs(row.host), nil },
 			Route: func(host string, _ bool) netip.Addr {
 				for _, route := range parseHostAddrs(row.routes) {
