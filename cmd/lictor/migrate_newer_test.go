@@ -19,7 +19,7 @@ func TestMigrateCheckOfConsul2(t *testing.T) {
 		code int
 		want string
 	}{
-		{consulsnap.FeatureGates, fields{"Policy": fields{"CreateIndex": 5}}, 0, "enable_strict_permissions"},
+		{consulsnap.FeatureGates, fields{"Policy": fields{"CreateIndex": 5}}, 0, "Blockers: 0."},
 		{consulsnap.ConfigEntry, gateway("Defaults", fields{"MaxConnections": 5}), 0, `WARNING The trial import changed config entry "api-gateway/edge"`},
 		{consulsnap.ConfigEntry, gateway("TLS", fields{"Enabled": true}), 2,
 			`BLOCKER The trial import changed the TLS, routing or authorization of config entry "api-gateway/edge": dropped the unknown field "TLS"`},

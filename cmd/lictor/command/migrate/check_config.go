@@ -32,7 +32,6 @@ func (r *checkReport) checkConfig(paths []string) *config.Config {
 		}
 		return nil
 	}
-	r.checkAgentChecks(loaded.Config)
 	for _, n := range loaded.NoEffect {
 		problem := fmt.Sprintf("Configuration key %s (%s) has no effect in Lictor.", n.Key, n.Feature)
 		if remedy, blocks := blockingKeys[n.Key]; blocks {

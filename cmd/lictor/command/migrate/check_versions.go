@@ -34,21 +34,6 @@ func (k *clusterCheck) checkVersions() {
 	}
 }
 
-// checkStrictPermissions reports the members whose version always makes the checks that are opt-in with Lictor.
-func (k *clusterCheck) checkStrictPermissions() {
-	if c := k.config; c != nil && (!c.ACL.Enabled || c.ACL.StrictPermissions) {
-		return
-	}
-	var strict []string
-	for _, name := range slices.Sorted(maps.Keys(k.members)) {
-		if tags := k.members[name].Tags; tags["acls"] != "0" && consulversion.Of(tags["build"]).Has(consulversion.StrictPermissions) {
-			strict = append(strict, name)
-		}
-	}
-	reportNames(k.warn, strict, "Without acl.enable_strict_permissions, Lictor allows requests that these agents deny, such as Envoy overrides without mesh:write",
-		"Start every Lictor agent with -hcl='acl { enable_strict_permissions = true }'. Consul rejects the key in its files.")
-}
-
 // checkEnvoyVersions judges the proxies by the versions that their agent supports, because no API reports what they run.
 func (r *checkReport) checkEnvoyVersions(supported []string) {
 	var series []resources.Series

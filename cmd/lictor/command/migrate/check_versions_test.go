@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/agent/config"
 	"lictor/internal/apiclient"
 	"lictor/internal/foundation/consulversion"
 )
@@ -28,30 +27,6 @@ func TestCheckWarnsOfVersionsThatWereNeverRun(t *testing.T) {
 		k := clusterCheck{checkReport: &checkReport{}, members: map[string]apiclient.Member{"a": {Tags: map[string]string{"build": build}}}}
 		k.checkVersions()
 		wantOnlyWarning(t, k.checkReport, want)
-	}
-}
-
-func TestCheckNamesStrictPermissions(t *testing.T) {
-	const setting = "enable_strict_permissions"
-	withACL := func(acl config.ACL) *config.Config { return &config.Config{ACL: acl} }
-	for _, c := range []struct {
-		build, acls string
-		config      *config.Config
-		want        string
-	}{
-		{"2.0.4:", "1", nil, setting},
-		{"2.1.1:", "1", withACL(config.ACL{Enabled: true}), setting},
-		{"2.1.1:", "1", withACL(config.ACL{Enabled: true, StrictPermissions: true}), ""},
-		{"2.1.1:", "", withACL(config.ACL{}), ""},
-		{"2.1.1:", "0", nil, ""},
-		{"2.0.3:", "1", nil, ""},
-		{"", "1", nil, ""},
-	} {
-		k := clusterCheck{checkReport: &checkReport{}, config: c.config, members: map[string]apiclient.Member{
-			"old": {Tags: map[string]string{"build": "1.21.4:", "acls": c.acls}}, "a": {Tags: map[string]string{"build": c.build, "acls": c.acls}},
-		}}
-		k.checkStrictPermissions()
-		wantOnlyWarning(t, k.checkReport, c.want)
 	}
 }
 
