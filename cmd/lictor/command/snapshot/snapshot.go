@@ -2,6 +2,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"bufio"
 	"context"
 	"encoding/json"
@@ -67,7 +68,7 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		if len(parts) > 0 {
-			if name, err = extendName(ctx, cl, name, strings.Split(parts.String(), ",")); err != nil {
+			if name, err = extendName(ctx, cl, cn.Datacenter, name, strings.Split(parts.String(), ",")); err != nil {
 				return err
 			}
 		}
@@ -100,8 +101,8 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-// extendName inserts agent attributes before the file extension.
-func extendName(ctx context.Context, cl *apiclient.Client, name string, parts []string) (string, error) {
+// extendName inserts agent attributes before the file extension. A datacenter that is not empty replaces the agent's.
+func extendName(ctx context.Context, cl *apiclient.Client, datacenter, name string, parts []string) (string, error) {
 	var self struct {
 		Config struct{ NodeName, Datacenter, Version string }
 		Stats  map[string]map[string]string
@@ -113,7 +114,7 @@ func extendName(ctx context.Context, cl *apiclient.Client, name string, parts []
 	if self.Stats["consul"]["leader"] == "true" {
 		role = "leader"
 	}
-	values := map[string]string{"version": self.Config.Version, "dc": self.Config.Datacenter, "status": role,
+	values := map[string]string{"version": self.Config.Version, "dc": cmp.Or(datacenter, self.Config.Datacenter), "status": role,
 		"node": self.Config.NodeName, "node_name": self.Config.NodeName}
 	end := filepath.Ext(name)
 	stem := strings.TrimSuffix(name, end)
