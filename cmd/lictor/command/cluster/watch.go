@@ -7,6 +7,7 @@ import (
 	"flag"
 	"maps"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -51,6 +52,11 @@ func NewWatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Usagef("-select requires -stream")
 		case !*stream && q.Type == "":
 			return cli.Usagef("Watch type must be specified")
+		}
+		if slices.Contains([]string{"agent_service", "connect_leaf", "event"}, q.Type) { // the agent serves these itself
+			if err := cn.RequireOwnDatacenter(ctx); err != nil {
+				return err
+			}
 		}
 		q.Tags = tags
 		cl, err := cn.Client()
