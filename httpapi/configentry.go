@@ -39,7 +39,7 @@ func decodeForm(r *http.Request) (configentry.Form, error) {
 	}
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
 	var form map[string]any // clients see this type name in errors
-	err := newBodyDecoder(limited).Decode(&form)
+	err := newRuleDecoder(limited).Decode(&form)
 	switch {
 	case err != nil && limited.N <= 0:
 		return nil, bodyTooLarge()

@@ -2,7 +2,9 @@ package httpapi
 
 import (
 	"encoding/json"
+	"errors"
 	"log/slog"
+	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"strings"
@@ -34,6 +36,42 @@ func TestBodiesThatExpandAreRefused(t *testing.T) {
 		aclErr := decodeACL(httptest.NewRequest("PUT", "/", strings.NewReader(value)), "AuthMethod decoding failed", new(any))
 		if err == nil || !strings.Contains(err.Error(), want) || aclErr == nil || !strings.Contains(aclErr.Error(), want) {
 			t.Errorf("agent service: %v; ACL object: %v; want %q", err, aclErr, want)
+		}
+	}
+}
+
+func TestBodiesWithAByteOrderMarkAreRead(t *testing.T) {
+	const text = `{"Name": "cart"}`
+	s := New(Config{Views: view.New(view.Config{}), Log: slog.New(slog.DiscardHandler), MaxTxnSize: 1 << 20})
+	for _, encode := range []func(string) string{
+		func(s string) string { return "\ufeff" + s },
+		func(s string) string { return "\xff\xfe" + strings.Join(strings.Split(s, ""), "\x00") + "\x00" },
+	} {
+		request := func(body string) *http.Request {
+			return httptest.NewRequest("PUT", "/", strings.NewReader(encode(body)))
+		}
+		var streamed, buffered struct{ Name string }
+		err := errors.Join(decode(request(text), &streamed, nil), s.decodeRequest(request(text), &buffered, nil))
+		if err != nil || streamed.Name != "cart" || buffered.Name != "cart" {
+			t.Errorf("got %v and %v, %v", streamed, buffered, err)
+		}
+		if ops, err := (txnHandler{s}).decodeOps(request(`[{"KV": {"Verb": "get", "Key": "a"}}]`)); err != nil || len(ops) != 1 {
+			t.Errorf("transaction: got %v, %v", ops, err)
+		}
+	}
+}
+
+func TestKeysAndRulesInALegacyEncodingAreRefused(t *testing.T) {
+	s := New(Config{Views: view.New(view.Config{}), Log: slog.New(slog.DiscardHandler), MaxTxnSize: 1 << 20})
+	request := func(body string) *http.Request {
+		return httptest.NewRequest("PUT", "/", strings.NewReader(strings.Replace(body, "NAME", "gesch\xe4ft", 1)))
+	}
+	_, txnErr := txnHandler{s}.decodeOps(request(`[{"KV": {"Verb": "set", "Key": "NAME"}}]`))
+	_, entryErr := decodeForm(request(`{"Kind": "service-intentions", "Name": "NAME"}`))
+	_, intentionErr := decodeIntention(request(`{"SourceName": "NAME"}`))
+	for i, err := range []error{txnErr, entryErr, intentionErr} {
+		if err == nil || !strings.Contains(err.Error(), "UTF-8") {
+			t.Errorf("body %d: got %v", i, err)
 		}
 	}
 }

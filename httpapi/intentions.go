@@ -26,7 +26,7 @@ func decodeIntention(r *http.Request) (*configentry.Intention, error) {
 	i := &configentry.Intention{}
 	var body json.RawMessage
 	var tenancy configentry.IntentionTenancy
-	err := newBodyDecoder(limited).Decode(&body)
+	err := newRuleDecoder(limited).Decode(&body)
 	if err == nil {
 		err = cmp.Or(json.Unmarshal(body, i), json.Unmarshal(body, &tenancy))
 	}

@@ -34,8 +34,8 @@ An agent reads its configuration from these sources; later sources take preceden
 3. flags;
 4. fragments passed with ` + "`-hcl`" + `.
 
-Files may be UTF-8 or UTF-16, with a byte order mark or CRLF. A carriage return alone does not end a comment, and a warning names a
-comment that hides text in this way. Without -config-format, a named file with another extension is
+Files are UTF-8, or UTF-16 with a byte order mark, and may have any line ends.
+Without -config-format, a named file with another extension is
 skipped with a warning. If two services or checks have the same ID, the last one wins, with a warning. Most empty, zero or
 negative values that cannot be used are replaced, and a warning names the value in effect.
 

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/google/uuid"
 
@@ -69,6 +70,9 @@ func (s *Service) checkRule(tx *state.Tx, r *BindingRule) error {
 	v, err := s.newVerifier(m)
 	if err != nil {
 		return err
+	}
+	if strings.ContainsRune(r.Selector, utf8.RuneError) {
+		return errorf("invalid Binding Rule: Selector has lost letters that were not valid UTF-8: send it as UTF-8")
 	}
 	if r.Selector != "" {
 		if err := auth.CheckSelector(m.Type, r.Selector); err != nil {

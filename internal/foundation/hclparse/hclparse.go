@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/hcl/hcl/ast"
 	"github.com/hashicorp/hcl/hcl/parser"
 	"github.com/hashicorp/hcl/hcl/token"
+
+	"lictor/internal/foundation/textfile"
 )
 
 // ParseLenient parses text and checks that every literal has a valid value. It converts parser panics into errors.
@@ -51,8 +53,11 @@ func evaluate(t token.Token) (err error) {
 }
 
 // Decode decodes HCL or JSON into the given pointer. JSON may have comments and trailing commas. It never goes through the
-// HCL library, which would split a list's objects into one object per key.
+// HCL library, which would split a list's objects into one object per key. It refuses invalid UTF-8.
 func Decode(into any, text string) (err error) {
+	if err := textfile.CheckUTF8([]byte(text)); err != nil {
+		return err
+	}
 	if isJSON([]byte(text)) || json.Valid([]byte(text)) {
 		return decodeJSON([]byte(text), into)
 	}

@@ -38,7 +38,7 @@ func TestJSONLimits(t *testing.T) {
 		if err := CheckJSON([]byte(c.text)); !errors.Is(err, c.want) {
 			t.Errorf("%s: CheckJSON: %v, want %v", name, err, c.want)
 		}
-		read, err := io.ReadAll(JSONReader(iotest.OneByteReader(strings.NewReader(c.text))))
+		read, err := io.ReadAll(&JSONReader{From: iotest.OneByteReader(strings.NewReader(c.text))})
 		if !errors.Is(err, c.want) || (string(read) == c.text) != (c.want == nil) {
 			t.Errorf("%s: read %d of %d bytes: %v, want %v", name, len(read), len(c.text), err, c.want)
 		}

@@ -28,20 +28,20 @@ func CheckJSON(text []byte) error {
 	return err
 }
 
-// JSONReader returns a reader that passes on r up to the byte at which CheckJSON fails, and then returns that error.
-func JSONReader(r io.Reader) io.Reader { return &jsonReader{from: r} }
+// A JSONReader passes on From up to the byte at which CheckJSON fails, and then returns that error.
+type JSONReader struct {
+	From io.Reader
 
-type jsonReader struct {
-	from    io.Reader
 	scanner jsonScanner
 	err     error
 }
 
-func (r *jsonReader) Read(p []byte) (int, error) {
+// Read implements io.Reader.
+func (r *JSONReader) Read(p []byte) (int, error) {
 	if r.err != nil {
 		return 0, r.err
 	}
-	n, err := r.from.Read(p)
+	n, err := r.From.Read(p)
 	if n, r.err = r.scanner.scan(p[:n]); r.err != nil {
 		return n, r.err
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/hashicorp/hcl/hcl/ast"
@@ -41,7 +40,6 @@ func readRetired(file string) (before, after []byte, err error) {
 	if name := filepath.Base(file); err != nil || (name != initConfigFile && name != initTokensFile) {
 		return before, before, err
 	}
-	before = regexp.MustCompile(`\r+\n`).ReplaceAll(before, []byte("\n")) // the parser's offsets would omit a CR before each LF
 	parsed, err := hclparse.Parse(before)
 	if err != nil {
 		return nil, nil, fmt.Errorf("parse %s: %w", file, err)

@@ -39,9 +39,6 @@ func readSettings(file string) (settings, error) {
 }
 
 func parseSettings(text string) (settings, error) {
-	for strings.Contains(text, "\r\n") { // the parser's offsets do not count these carriage returns
-		text = strings.ReplaceAll(text, "\r\n", "\n")
-	}
 	s := settings{text: text, items: map[string][]*ast.ObjectItem{}}
 	file, err := hclparse.Parse([]byte(text))
 	if err == nil {

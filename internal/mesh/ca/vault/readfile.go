@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"lictor/internal/foundation/abandon"
+	"lictor/internal/foundation/textfile"
 )
 
 // maxFileSize limits a credential, key or certificate file.
@@ -15,7 +16,7 @@ const maxFileSize = 1 << 20
 // NewFileRunner returns a value for Options.Files. It gives up before a request does, so that the error names the file.
 func NewFileRunner() *abandon.Runner { return &abandon.Runner{Timeout: requestTimeout * 4 / 5, Max: 8} }
 
-// ReadFile reads a regular file of at most 1 MiB. It refuses pipes and devices, which could block forever.
+// ReadFile reads a regular text file of at most 1 MiB. It refuses pipes and devices, which could block forever.
 func ReadFile(path string) ([]byte, error) { return readRegular(path, os.Stat, os.Open) }
 
 // ReadFileIn is like ReadFile for a file inside root.
@@ -36,5 +37,9 @@ func readRegular(name string, stat func(string) (fs.FileInfo, error), open func(
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, maxFileSize))
+	text, err := textfile.ReadAll(io.LimitReader(f, maxFileSize))
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	return text, nil
 }
