@@ -91,6 +91,9 @@ func (s *Service) checkMethod(tx *state.Tx, m *AuthMethod) error {
 	case m.TokenLocality == "global" && s.Primary != "":
 		return errorf("Invalid Auth Method: TokenLocality 'global' can only be used in the primary datacenter")
 	}
+	if err := checkConfigText(m.Config); err != nil {
+		return errInvalidMethod(err)
+	}
 	m.assignLoginKey(old)
 	_, err := s.newVerifier(m)
 	return err
