@@ -66,7 +66,7 @@ func TestFilterHealthEntry(t *testing.T) {
 		{`Node.Meta.zone == ""`, "false"},
 		{`Node.Meta.zone != x`, "true"},
 		{`x in Node.Meta.zone`, "false"},
-		{`Node.Meta.zone matches x`, "true"},
+		{`Node.Meta.zone matches x`, "false"},
 		{`Node.Meta.zone not matches x`, "true"},
 		{`Service.TaggedAddresses.wan.Port == 0`, "false"},
 		{`Service.Weights.Passing == 0`, "false"},

@@ -12,7 +12,11 @@ package filter
 import (
 	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 	"unicode/utf8"
+
+	"github.com/hashicorp/go-bexpr/grammar"
 
 	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/inputlimit"
@@ -87,6 +91,26 @@ func parse[T any](expression string, sample T, limitRegexps bool) (*Filter[T], e
 		size += p.regexps.Bytes()
 	}
 	return &Filter[T]{p.rowType, matches, size}, nil
+}
+
+// MatchedKeys returns the selectors, such as value.email or Service.Meta.version, by which a stored expression applies "matches"
+// to a claim or a key of metadata. A missing one fails that operator here, but satisfies it in Consul and in releases up to 0.12.0.
+func MatchedKeys(expression string) []string {
+	var selectors []string
+	p := &parser{text: expression, tokens: tokenize(expression)}
+	p.visit = func(m match) {
+		path := m.Selector.Path
+		if m.is(grammar.MatchMatches) && slices.ContainsFunc(path[:len(path)-1], isMapField) {
+			selectors = append(selectors, strings.Join(path, "."))
+		}
+	}
+	_, _ = p.or() // an invalid expression matches nothing in any release
+	return selectors
+}
+
+// isMapField reports whether a field of an identity or an instance is a map.
+func isMapField(name string) bool {
+	return slices.Contains([]string{"value", "list", "fact", "entity_tags", "Meta", "TaggedAddresses", "Header"}, name)
 }
 
 // Size estimates the memory of a filter from New or NewFor, in bytes.

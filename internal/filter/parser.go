@@ -21,6 +21,8 @@ type parser struct {
 
 	rowType reflect.Type
 	regexps *inputlimit.RegexpBudget // shared by all matches; nil is no limit
+
+	visit func(match) // if set, it gets each match, which is then not compiled
 }
 
 // A token is the byte range of a parenthesis, or of the text between spaces and parentheses. Quoted strings are not split.
@@ -155,6 +157,10 @@ func (p *parser) match() (predicate, error) {
 		if err := p.regexps.Add(m.Value.Raw); err != nil {
 			return nil, err
 		}
+	}
+	if p.visit != nil {
+		p.visit(m)
+		return nil, nil
 	}
 	return m.compile(p.rowType, 0)
 }
