@@ -39,7 +39,7 @@ func NewPolicySet(policies []PolicySource, d Defaults) *PolicySet {
 		if parsed.denyAll {
 			return newPolicySet(nil, Defaults{KeyList: d.KeyList}, PolicySetID(policies, d))
 		}
-		all = append(all, parsed.rules...)
+		all = append(all, parsed.effective()...)
 	}
 	return newPolicySet(all, d, PolicySetID(policies, d))
 }

@@ -65,7 +65,7 @@ func (e *Decision) search(policies []PolicySource, q *Permission, fold bool) {
 			e.Policy, e.Deciding = p.Name, parsed.err.Error()
 			return
 		}
-		for _, written := range parsed.rules {
+		for _, written := range parsed.effective() {
 			r := written
 			if fold {
 				r = r.fold()

@@ -67,15 +67,15 @@ func TestRulesRestrictNamesInAnyCase(t *testing.T) {
 
 func TestWarningsAboutLiteralNames(t *testing.T) {
 	for text, want := range map[string]string{
-		`key_prefix "app/secret/*" { policy = "deny" }`:        "literal *",
+		`key_prefix "app/secret/*" { policy = "deny" }`:        "",
 		`{"key": {"*": {"policy": "read"}}}`:                   "literal *",
-		`node_prefix "db-*" { policy = "deny" }`:               "literal *",
-		`agent "*" { policy = "deny" }`:                        "literal *",
+		`node_prefix "db-*" { policy = "deny" }`:               "",
+		`agent "*" { policy = "deny" }`:                        "",
 		`service "*" { policy = "write" }`:                     "literal *",
-		`service "*" { policy = "deny" intentions = "read" }`:  "literal *",
-		`service "*" { policy = "read" intentions = "Deny" }`:  "literal *",
+		`service "*" { policy = "deny" intentions = "read" }`:  "only to the intentions",
+		`service "*" { policy = "read" intentions = "Deny" }`:  "only to the intentions",
 		`service "a*" { policy = "read" intentions = "read" }`: "literal *",
-		`key_prefix "/app/secret/" { policy = "deny" }`:        "start with a slash",
+		`key_prefix "/app/secret/" { policy = "deny" }`:        "",
 		`key "/app" { policy = "read" }`:                       "start with a slash",
 		`service "*" { policy = "read" intentions = "write" }`: "",
 		`key_prefix "app/secret/" { policy = "deny" }`:         "",

@@ -16,7 +16,7 @@ func TestWriteAny(t *testing.T) {
 		{`key_prefix "app/" { policy = "write" }`, false, Key, "db/", false},
 		{`key "app/port" { policy = "write" }`, false, Key, "app/", true},
 		{`key "app/port" { policy = "write" }`, false, Key, "app/port/", false},
-		{`key "app/" { policy = "deny" }`, true, Key, "app/", true},
+		{`key "app" { policy = "deny" }`, true, Key, "app", true},
 		{`key_prefix "app/" { policy = "deny" }`, true, Key, "app/", false},
 		{`service "web" { policy = "write" }`, false, Intention, "", false},
 		{`service "web" { policy = "read", intentions = "write" }`, false, Intention, "", true},

@@ -18,7 +18,7 @@ func (s *Service) LintPolicies(ctx context.Context, log *slog.Logger) {
 		for p := range Policies.All(tx.Unwatched()) {
 			current[p.ID] = p.Rules
 			if previous[p.ID] != p.Rules {
-				acl.LintRules(p.Rules, log.With("policy", p.Name, "id", p.ID))
+				acl.LintRules(p.Rules, s.Defaults, log.With("policy", p.Name, "id", p.ID))
 			}
 		}
 		previous = current

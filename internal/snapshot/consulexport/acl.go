@@ -1,9 +1,11 @@
 package consulexport
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
+	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/snapshot/consulsnap"
 )
@@ -18,6 +20,33 @@ func WithTemplateVariables(policies []aclstore.TemplatedPolicy) []aclstore.Templ
 		}
 	}
 	return policies
+}
+
+// rewritePolicy replaces the rules of a policy that Consul would read differently. A changed policy gets a new hash and index, so
+// that secondaries replicate it.
+func (s *source) rewritePolicy(p *aclstore.Policy, omitted map[string]int) error {
+	rules, err := acl.StrictRules(p.Rules)
+	if err != nil {
+		return fmt.Errorf("correct or delete the policy %q, which could grant more in Consul: %w", p.Name, err)
+	}
+	if rules != p.Rules {
+		omitted["Text of policies that Consul would read differently (replaced with the rules in effect)"]++
+		p.Rules, p.Hash, p.ModifyIndex = rules, hashOf(p.Hash, rules), s.index
+	}
+	return nil
+}
+
+// rewriteValidPolicies keeps the denies in an export without a target version, which copies invalid policies as they are.
+func (s *source) rewriteValidPolicies(omitted map[string]int) error {
+	for _, p := range s.policies {
+		if _, err := acl.ParseRules(p.Rules); err != nil {
+			continue
+		}
+		if err := s.rewritePolicy(p, omitted); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // writeACLs writes all ACL data except OIDC auth methods and their binding rules, which need Consul Enterprise.

@@ -82,6 +82,8 @@ func (e *Export) convert(archive io.Reader, dir string) (err error) {
 		if err := errors.Join(d.convertGrants(), d.convertEntries()); err != nil {
 			return err
 		}
+	} else if err := src.rewriteValidPolicies(e.Omitted); err != nil {
+		return err
 	}
 	return e.writeRows(&src)
 }

@@ -36,13 +36,8 @@ type policyLevels struct {
 func (d *downgrade) convertGrants() error {
 	c := &grantConverter{d, map[string]policyLevels{}, map[string]*aclstore.Role{}, map[string]*aclstore.Policy{}}
 	for _, p := range d.policies {
-		rules, err := acl.StrictRules(p.Rules)
-		if err != nil {
-			return fmt.Errorf("correct or delete the invalid policy %q, which could grant more in Consul: %w", p.Name, err)
-		}
-		if rules != p.Rules {
-			d.omitted["Text of invalid policies (replaced with their most restrictive reading)"]++
-			p.Rules, p.Hash, p.ModifyIndex = rules, hashOf(p.Hash, rules), d.index
+		if err := d.rewritePolicy(p, d.omitted); err != nil {
+			return err
 		}
 		c.indexPolicy(p)
 	}

@@ -202,6 +202,9 @@ func TestInvalidPoliciesKeepTheirStrictReading(t *testing.T) {
 		`key_prefix "a\"b" { policy = "deny" policy = "write" }`:                     `key_prefix "a\"b" { policy = "deny" }`,
 		`service "web" { policy = "read" policy = "write" }`:                         `service "web" { policy = "read" }`,
 		`service "web" { policy = "read" intentions = "deny" intentions = "write" }`: `service "web" { policy = "read" intentions = "deny" }`,
+
+		"# old\racl = \"deny\"":         `acl = "deny"`,
+		`key "/a/" { policy = "deny" }`: "key \"/a/\" { policy = \"deny\" }\nkey_prefix \"a/\" { policy = \"deny\" }",
 	} {
 		rows := rowsFor(t, "1.16.4", tableRow{"acl-policies", &aclstore.Policy{Rules: rules}})
 		if got := strings.TrimSpace(column(rows["ACLPolicy"], "Rules")); got != want {
@@ -212,6 +215,16 @@ func TestInvalidPoliciesKeepTheirStrictReading(t *testing.T) {
 	_, err := Target{Version: must(ParseVersion("1.16.4"))}.Convert(bytes.NewReader(broken), t.TempDir())
 	if err == nil || !strings.Contains(err.Error(), `"broken"`) {
 		t.Errorf("a policy that denies all access: got %v", err)
+	}
+}
+
+func TestExportWithoutAVersionKeepsWidenedDenies(t *testing.T) {
+	const widened, plain = `key "a/*" { policy = "deny" }`, `key "a" { policy = "deny" } # a comment`
+	for rules, want := range map[string]string{widened: widened + "\n" + `key_prefix "a/" { policy = "deny" }` + "\n", plain: plain} {
+		archive, _ := archiveFor(t, Target{}, archiveOf(stateOf(tableRow{"acl-policies", &aclstore.Policy{Rules: rules}})))
+		if got := column(rowsOf(stateIn(archive))["ACLPolicy"], "Rules"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
 
