@@ -6,9 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"lictor/catalog"
-	"lictor/raftstore"
 )
 
 func TestConfigFileTokenRotation(t *testing.T) {
@@ -98,9 +95,6 @@ func TestSessionCheck(t *testing.T) {
 	} {
 		s := start(t, t.TempDir())
 		s.put(path, body)
-		if raftstore.RequiredFeatures.Get(s.server.Raft.DB().Read(), catalog.SessionChecksFeature) == nil {
-			t.Errorf("%s does not require the server feature", path)
-		}
 		want := func(status string) {
 			t.Helper()
 			if got := s.get("/v1/health/node/n2"); !strings.Contains(got, `"Status":"`+status) || !strings.Contains(got, `"SessionName":"monitor"`) {

@@ -9,9 +9,6 @@ import (
 
 //go:generate go tool msgp -o checkresults_gen.go -tests=false -io=false
 
-// ServerChecksFeature is the server feature of external checks and cluster registration.
-const ServerChecksFeature = "checks"
-
 // MaxCheckResults is the number of results that one UpdateChecks command should hold at most.
 const MaxCheckResults = 128
 

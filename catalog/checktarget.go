@@ -2,14 +2,8 @@ package catalog
 
 import (
 	"cmp"
-	"context"
 	"reflect"
-
-	"lictor/internal/rpc"
 )
-
-// ThresholdsFeature is the server feature that storing the status thresholds of a CheckTarget requires.
-const ThresholdsFeature = "thresh"
 
 // IsExternal reports whether the node has consul-esm's marker for a node without an agent.
 func (n *Node) IsExternal() bool { return n.Meta["external-node"] == "true" }
@@ -77,31 +71,4 @@ func (s *Service) keepExternalStatus(r *Register) {
 			c.Status, c.Output = old.Status, old.Output
 		}
 	}
-}
-
-// RequireCheckFeatures must be called before writing a check. It requires the server features of the fields that the check sets.
-// While a feature is unavailable, it drops those fields as an older server would, so that the registration succeeds.
-func (s *Service) RequireCheckFeatures(ctx context.Context, c *Check) error {
-	t := &c.Definition
-	if t.SessionName != "" {
-		if err := s.requireOrDrop(ctx, SessionChecksFeature, func() { t.SessionName = "" }); err != nil {
-			return err
-		}
-	}
-	if !t.HasThresholds() {
-		return nil
-	}
-	return s.requireOrDrop(ctx, ThresholdsFeature, t.DropThresholds)
-}
-
-func (s *Service) requireOrDrop(ctx context.Context, feature string, drop func()) error {
-	if s.RequireFeature == nil {
-		return nil
-	}
-	err := s.RequireFeature(ctx, feature)
-	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
-		drop()
-		return nil
-	}
-	return err
 }

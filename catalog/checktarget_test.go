@@ -1,10 +1,8 @@
 package catalog
 
 import (
-	"context"
 	"testing"
 
-	"lictor/internal/rpc"
 	"lictor/internal/test/kit/fieldcheck"
 )
 
@@ -22,15 +20,4 @@ func TestEveryFieldOfCheckDefinitionIsInItsTarget(t *testing.T) {
 		Dropped: map[string]string{"ID": inRow, "CheckID": inRow, "Name": inRow, "Notes": inRow, "ServiceID": inRow, "Status": inRow,
 			"Token": "never replicated", "OutputMaxSize": "stored beside the target"},
 	}.Run(t)
-}
-
-func TestThresholdsAreDroppedUntilTheirFeatureIsAvailable(t *testing.T) {
-	for want, err := range map[int]error{3: nil, 0: rpc.Errorf(rpc.Invalid, "not finalized")} {
-		var required string
-		s := &Service{RequireFeature: func(_ context.Context, name string) error { required = name; return err }}
-		c := &Check{Definition: CheckTarget{FailuresBeforeCritical: 3}}
-		if err := s.RequireCheckFeatures(t.Context(), c); err != nil || required != ThresholdsFeature || c.Definition.FailuresBeforeCritical != want {
-			t.Errorf("got %d, %v after requiring %q, want %d", c.Definition.FailuresBeforeCritical, err, required, want)
-		}
-	}
 }

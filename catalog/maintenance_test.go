@@ -101,7 +101,7 @@ func TestSetMaintenanceErrors(t *testing.T) {
 		{all, SetMaintenance{Node: "none"}, rpc.NotFound, "Unknown node"},
 		{all, SetMaintenance{Node: "new", ServiceID: "web"}, rpc.NotFound, "Unknown service ID"},
 		{all, SetMaintenance{Node: "left", ServiceID: "Web-1"}, rpc.NotFound, "has left the cluster"},
-		{all, SetMaintenance{Node: "old"}, rpc.Invalid, "runs Consul or a Lictor release before"},
+		{all, SetMaintenance{Node: "old"}, rpc.Invalid, "runs Consul or a Lictor release that is too old"},
 		{all, SetMaintenance{Node: "unseen", AgentID: "id-unseen"}, rpc.Invalid, "has not been seen"},
 		{all, SetMaintenance{Node: "new", Reason: strings.Repeat("x", maxReason+1)}, rpc.Invalid, "exceeds the limit"},
 		{writerOf{all, acl.Node, "new"}, SetMaintenance{Node: "new"}, rpc.PermissionDenied, "New"},

@@ -9,9 +9,6 @@ import (
 	"lictor/internal/state"
 )
 
-// MaintenanceFeature is the server feature that SetMaintenance and its table require.
-const MaintenanceFeature = "drain"
-
 // The maintenance RPCs. The methods return true on success.
 var (
 	// SetMaintenanceMethod enables or disables maintenance mode for any instance or node.
@@ -64,15 +61,10 @@ func (s *Service) SetMaintenance(ctx context.Context, az acl.Authorizer, m *SetM
 		return false, invalid("The agent of node %q has not been seen since the leader started, so it may be one that would undo the change: "+
 			"start the agent and try again, or run the maint command on that node", m.Node)
 	case agent != nil && !agent.AdoptsMaintenance:
-		return false, invalid("Node %q runs Consul or a Lictor release before 0.3.0, whose anti-entropy sync would undo the change: "+
+		return false, invalid("Node %q runs Consul or a Lictor release that is too old, whose anti-entropy sync would undo the change: "+
 			"run the maint command on that node, or upgrade its agent", m.Node)
 	case agent != nil:
 		m.AgentID = agent.ID
-	}
-	if s.RequireFeature != nil {
-		if err := s.RequireFeature(ctx, MaintenanceFeature); err != nil {
-			return false, err
-		}
 	}
 	if _, err := s.Log.Apply(ctx, m); err != nil {
 		return false, err

@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -10,9 +9,6 @@ import (
 )
 
 //go:generate go tool msgp -o ports_gen.go -tests=false -io=false
-
-// PortsFeature is the server feature that storing named ports requires.
-const PortsFeature = "named-ports"
 
 // A NamedPort is one port of a multi-port service.
 type NamedPort struct {
@@ -74,12 +70,4 @@ func (i *Instance) ValidatePorts() error {
 		return errors.New("named ports cannot be used together with a socket path")
 	}
 	return nil
-}
-
-// RequirePortsSupport fails if the instance has named ports and a Raft peer cannot store them. Call it before writing the instance.
-func (s *Service) RequirePortsSupport(ctx context.Context, i *Instance) error {
-	if len(i.Ports) == 0 || s.RequireFeature == nil {
-		return nil
-	}
-	return s.RequireFeature(ctx, PortsFeature)
 }

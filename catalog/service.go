@@ -36,10 +36,6 @@ type Service struct {
 	Dataplane bool
 	// RunsExternalChecks reports whether any server has external_checks enabled. Nil means that none has.
 	RunsExternalChecks func() bool
-	// PeersSupport reports whether every Raft peer supports a feature. Nil means that all do.
-	PeersSupport func(feature string) bool
-	// RequireFeature fails unless every Raft peer supports a server feature. Nil means that all do.
-	RequireFeature func(ctx context.Context, name string) error
 }
 
 // Register serves RegisterMethod. It needs no node:write to repeat a node unchanged.
@@ -52,17 +48,6 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) 
 		return false, err
 	}
 	s.keepNodeSpelling(r)
-	if r.Service != nil {
-		s.DropUnsupported(r.Service)
-		if err := s.RequirePortsSupport(ctx, r.Service); err != nil {
-			return false, err
-		}
-	}
-	for _, c := range r.Checks {
-		if err := s.RequireCheckFeatures(ctx, c); err != nil {
-			return false, err
-		}
-	}
 	_, err := s.Log.Apply(ctx, r)
 	return err == nil, err
 }

@@ -5,10 +5,6 @@ import "lictor/internal/state"
 // TypeSession is the type of a catalog check that passes while its node has a session named Definition.SessionName.
 const TypeSession = "session"
 
-// SessionChecksFeature is the server feature that storing Definition.SessionName requires. Session commands change only
-// checks that have this field, so log entries from before the feature apply as they did.
-const SessionChecksFeature = "session-checks"
-
 // FollowsSession reports whether the check's status follows the sessions with this name.
 func (c *Check) FollowsSession(name string) bool {
 	return name != "" && c.Type == TypeSession && c.Definition.SessionName == name

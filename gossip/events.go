@@ -68,10 +68,7 @@ type eventPump struct {
 	observe func(Event)
 	log     *slog.Logger
 
-	// These connect the pump to serverProducts.
-	classify  func(Event) Event
-	confirmed <-chan *candidate
-	confirm   func(*candidate) bool
+	classify func(Event) Event
 
 	queue     []Event
 	userQueue []UserEvent
@@ -86,10 +83,6 @@ func (p *eventPump) run() {
 		select {
 		case e := <-p.in:
 			p.enqueue(e)
-		case c := <-p.confirmed:
-			if p.confirm(c) {
-				p.enqueueMember(Event{Type: MemberJoin, Member: c.member})
-			}
 		case <-p.resync:
 			if len(p.queue) == 0 || p.queue[len(p.queue)-1].Type != EventsLost {
 				p.queue = append(p.queue, Event{Type: EventsLost})

@@ -192,7 +192,7 @@ func (g *fakeGateways) server(datacenter string, i int, change ...func(*Config))
 		c.Kind, c.Network, c.DataDir = WAN, g.networks[datacenter].Host(simHost(i)), g.dir+"/"+name
 		c.Tags = Tags{Server: true, Lictor: true, Datacenter: datacenter, ID: name, ClusterID: datacenter, Ports: Ports{Server: simRPCPort}}
 		c.AllowedCIDRs = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/24")}
-		c.ProbeServer = func(context.Context, Member) bool { return true }
+		c.DetectConsul = true
 		c.TLS = &TLSTransport{Listener: g.listen(name)}
 		c.Gateways = &GatewayTransport{InEffect: g.inEffect.Load, Serves: g.serves, Dial: dial}
 		for _, more := range change {
@@ -577,7 +577,7 @@ func TestJoinCheckWithEqualAddresses(t *testing.T) {
 	withGateways(t, func(g *fakeGateways) {
 		g.server("dc1", 1)
 		g.joinPrimary(g.server("dc2", 1, func(c *Config) {
-			c.Tags.Lictor, c.Tags.ClusterID, c.Tags.Build, c.ProbeServer = false, "", "1.16.4:abc", nil
+			c.Tags.Lictor, c.Tags.ClusterID, c.Tags.Build, c.DetectConsul = false, "", "1.16.4:abc", false
 		}))
 		err := g.server("dc2", 2).JoinThroughGateways(context.Background(), "dc1", acceptAnyPool)
 		if !errors.Is(err, ErrConsulServer) || strings.Contains(err.Error(), noAddress) {

@@ -6,7 +6,6 @@
 package gossip
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -100,18 +99,15 @@ type Config struct {
 	Tuning             Tuning
 	DisableCoordinates bool
 
-	// ProbeServer reports whether a server responds to Lictor's RPC protocol. It must time out by itself. If it is nil, the pool
-	// does not check for Consul servers.
-	ProbeServer func(context.Context, Member) bool
-	// ProbeConsul is ProbeServer for Consul's protocol. It may be nil.
-	ProbeConsul func(context.Context, Member) bool
+	// DetectConsul makes the pool check for Consul servers.
+	DetectConsul bool
 	// AwaitingRestore reports whether this server must not admit client agents yet. It must not block or call the pool, and
-	// requires ProbeServer. It may be nil.
+	// requires DetectConsul. It may be nil.
 	AwaitingRestore func() bool
-	// OnlyDevServers keeps a server in the LAN pool away from servers without Tags.Dev until it has a cluster. It needs ProbeServer.
+	// OnlyDevServers keeps a server in the LAN pool away from servers without Tags.Dev until it has a cluster. It needs DetectConsul.
 	OnlyDevServers bool
 	// OnOtherHost reports whether an address belongs to another host. A -dev server that advertises loopback sets it, and then joins
-	// no cluster with a member there. It needs ProbeServer, and may be nil.
+	// no cluster with a member there. It needs DetectConsul, and may be nil.
 	OnOtherHost func(netip.Addr) bool
 	// RefusesDatacenter reports whether a datacenter's servers must not be members. It must not block or call the pool, and may be nil.
 	RefusesDatacenter func(name string) bool

@@ -188,7 +188,7 @@ func (j *joinCheck) runsConsul(listed Member) bool {
 			listed.ConsulServer = true
 		}
 	}
-	return listed.ConsulServer && (!listed.Meta.mayBeUntaggedLictor() || !j.pool.cfg.ProbeServer(j.transport.ctx, listed))
+	return listed.ConsulServer
 }
 
 // list returns the live members known at target, or nil if it does not respond.

@@ -62,7 +62,7 @@ func TestJoinIntoLargePool(t *testing.T) {
 			s.t.Errorf("the table has %d members when Join returns", n)
 		}
 		synctest.Wait()
-		if allocs := testing.AllocsPerRun(10, func() { p.Servers(); p.Member("node2"); p.HasLegacyMembers(); p.Missing() }); allocs > 500 {
+		if allocs := testing.AllocsPerRun(10, func() { p.Servers(); p.Member("node2"); p.Missing() }); allocs > 500 {
 			s.t.Errorf("lookups allocate %.0f times", allocs)
 		}
 

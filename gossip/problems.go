@@ -46,11 +46,13 @@ type problemReporter struct {
 	advertised               func() string
 	server                   bool
 	udp, suspected, flapping repeatCounter
+	old                      oldMembers
 }
 
 func newProblemReporter(cfg *Config, a *admission) *problemReporter {
 	probe := cfg.Tuning.ProbeInterval
 	return &problemReporter{tracker: cfg.Problems, advertised: a.advertised, server: cfg.Tags.Server,
+		old:       oldMembers{cfg: cfg, releaseOf: map[string]string{}},
 		udp:       repeatCounter{need: 5, window: 20 * probe},
 		suspected: repeatCounter{need: 3, window: 5 * time.Minute},
 		flapping:  repeatCounter{need: 3, window: 300 * probe, gap: 30 * probe}} // one failure keeps a member suspect for less than the gap
@@ -91,6 +93,7 @@ func (r *problemReporter) unreachable(code problem.Code, text string) []any {
 }
 
 func (r *problemReporter) observeEvent(e Event) {
+	r.old.observe(e)
 	switch e.Type {
 	case MemberFail:
 		r.memberFailed(e.Member.Name, fmt.Errorf("it was declared failed at its advertised address %s", e.Member.AddrPort()))

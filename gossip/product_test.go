@@ -15,7 +15,7 @@ func consulServer(c *Config) { c.Tags.Server = true }
 
 func lictorServer(c *Config) {
 	c.Tags.Server, c.Tags.Lictor = true, true
-	c.ProbeServer = func(context.Context, Member) bool { return false }
+	c.DetectConsul = true
 }
 
 func usableServers(p *Pool) (names []string) {
@@ -80,32 +80,6 @@ func TestLictorServerReplacesStoppedConsulServers(t *testing.T) {
 			})
 		}
 	}
-}
-
-func TestUntaggedServerIsUsedOnlyAfterProbe(t *testing.T) {
-	simulate(t, func(s *sim) {
-		var responds atomic.Bool
-		client := s.start(1, func(c *Config) { c.ProbeServer = func(context.Context, Member) bool { return responds.Load() } })
-		s.join(s.start(2, consulServer), 1)
-		s.join(s.start(3, func(c *Config) { c.Tags.Server, c.Tags.ClusterID = true, "c" }), 1)
-		s.join(s.start(4, func(c *Config) { c.Tags.Server, c.Tags.Build = true, "1.7.3:" }), 1)
-		time.Sleep(time.Minute)
-		if got := usableServers(client); !slices.Equal(got, []string{"node3"}) {
-			s.t.Errorf("before the probe succeeds: %v", got)
-		}
-		responds.Store(true)
-		s.until(time.Minute, "join event for node2", func() bool {
-			select {
-			case e := <-client.Events():
-				return e.Type == MemberJoin && e.Member.Name == "node2" && e.Member.Recognized
-			default:
-				return false
-			}
-		})
-		if got := usableServers(client); !slices.Equal(got, []string{"node2", "node3"}) {
-			s.t.Errorf("after the probe succeeds: %v", got)
-		}
-	})
 }
 
 func TestLictorServerDoesNotRejoinAfterRollback(t *testing.T) {

@@ -10,44 +10,21 @@ import (
 	"lictor/internal/foundation/release"
 )
 
-// The value of sf on the servers of earlier releases.
-const (
-	featuresOf020 = "kv-history,named-ports,shared-ca,peering"
-	featuresOf030 = "kv-history,named-ports,peering,shared-ca,drain,checks,quota,session-checks,timeline,thresh,kv-undo,v0.3.0"
-)
-
 func TestReleaseOfPeer(t *testing.T) {
 	for _, c := range []struct {
 		want string
 		tags map[string]string
 	}{
 		{"", map[string]string{"cid": "id"}},
-		{"0.2.0", map[string]string{"lictor": "1"}},
-		{"0.2.0", map[string]string{"lictor": "1", "cev": "1", "sf": featuresOf020}},
-		{"0.3.0", map[string]string{"lictor": "1", "dr": "1"}},
-		{"0.3.0", map[string]string{"lictor": "1", "cev": "1", "sf": featuresOf030}},
+		{unnumberedRelease, map[string]string{"lictor": "1"}},
+		{"0.12.0", map[string]string{"lictor": "1", "dr": "1", "sf": "v0.12.0"}},
+		{"0.12.0", map[string]string{"lictor": "1", "cev": "1", "sf": "kv-history,named-ports,v0.3.0,v0.12.0"}},
 		{"0.4.0", Tags{Lictor: true, Release: "0.4.0"}.Encode()},
 		{"1.12.3", Tags{Lictor: true, Release: "1.12.3", Server: true}.Encode()},
 		{"", map[string]string{"sf": "a,v1.x"}},
 	} {
 		if got, _ := ParseTags(c.tags); got.Release != c.want {
 			t.Errorf("%v: got release %q, want %q", c.tags, got.Release, c.want)
-		}
-	}
-}
-
-func TestTagsForOlderReleasesAreFrozen(t *testing.T) {
-	server := Tags{Lictor: true, Release: release.Current, Server: true}.Encode()
-	if server["lictor"] != "1" || server["cev"] != "1" || server["sf"] != featuresOf030+",v"+release.Current {
-		t.Errorf("server tags: %v", server)
-	}
-	client := Tags{Lictor: true, Release: release.Current}.Encode()
-	if client["lictor"] != "1" || client["dr"] != "1" {
-		t.Errorf("client tags: %v", client)
-	}
-	for _, tag := range []string{"lictor", "cev", "sf", "dr"} {
-		if publicTags(server)[tag]+publicTags(client)[tag] != "" {
-			t.Errorf("API clients see the tag %s", tag)
 		}
 	}
 }

@@ -18,8 +18,6 @@ func traitsOf(m serf.Member) membertable.Traits {
 		Server:              isServer(m),
 		Client:              recognized && !tags.Server,
 		ClusterRegistration: tags.ClusterRegistration,
-		MaybeLegacy:         recognized && tags.mayBeUntaggedLictor(),
-		MaybeConsul:         recognized && !tags.provesLictor(),
 	}
 }
 

@@ -146,13 +146,6 @@ func (t Tags) Encode() map[string]string {
 	if t.Server {
 		t.encodeServer(m)
 	}
-	// The tags of a 0.3.0 server can already reach the limit. The empty segment tag, which no agent needs, makes room for the release.
-	if t.Segment == "" && encodedSize(m) > memberlist.MetaMaxSize {
-		delete(m, tagSegment)
-	}
-	if encodedSize(m) > memberlist.MetaMaxSize { // the leader then treats the agent like one of release 0.3.0
-		delete(m, tagRegistration)
-	}
 	if m[tagSources] = string(t.Sources); t.Sources == "" || encodedSize(m) > memberlist.MetaMaxSize {
 		delete(m, tagSources)
 	}

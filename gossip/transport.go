@@ -96,7 +96,7 @@ func (p *Pool) openTransport() (*netTransport, error) {
 		slots:      make(chan struct{}, maxStreams),
 		conns:      map[*trackedConn]struct{}{},
 	}
-	if p.cfg.Tags.Server && p.cfg.ProbeServer != nil {
+	if p.cfg.Tags.Server && p.cfg.DetectConsul {
 		t.joinCheck = &joinCheck{pool: p, transport: t}
 	}
 	if t.net == nil {

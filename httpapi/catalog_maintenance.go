@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 
@@ -23,6 +22,5 @@ func (h catalogHandler) maintenance(_ http.ResponseWriter, r *http.Request) (any
 		return nil, err
 	}
 	done, err := catalog.SetMaintenanceMethod.Call(r.Context(), h.Caller, rpcHeader(r), m)
-	return done, explainUnknown(err, fmt.Sprintf("A server runs a release before 0.3.0, which cannot set maintenance mode through the catalog: "+
-		"upgrade all servers, or run the maint command on node %q", m.Node))
+	return done, err
 }

@@ -59,11 +59,3 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	writeText(w, status, err.Error())
 }
-
-// explainUnknown replaces the "unknown method" error of a server that runs an older release.
-func explainUnknown(err error, text string) error {
-	if rpc.IsUnknown(err) {
-		return rpc.Errorf(rpc.NotImplemented, "%s", text)
-	}
-	return err
-}

@@ -20,7 +20,7 @@ func (h healthHandler) node(w http.ResponseWriter, r *http.Request) (any, error)
 		return nil, errMissingNodeName
 	}
 	p := h.rowParameters(r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.NodeChecksQuery, p.peer), catalog.NodeChecks{Node: name, Peer: p.peer, Filter: p.filter})
+	return serveCatalogQuery(h.Server, w, r, catalog.NodeChecksQuery, catalog.NodeChecks{Node: name, Peer: p.peer, Filter: p.filter})
 }
 
 // checks handles GET /v1/health/checks/NAME.
@@ -30,7 +30,7 @@ func (h healthHandler) checks(w http.ResponseWriter, r *http.Request) (any, erro
 		return nil, errMissingServiceName
 	}
 	p := h.rowParameters(r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.ServiceChecksQuery, p.peer),
+	return serveCatalogQuery(h.Server, w, r, catalog.ServiceChecksQuery,
 		catalog.ServiceChecks{Service: name, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed})
 }
 
@@ -41,7 +41,7 @@ func (h healthHandler) state(w http.ResponseWriter, r *http.Request) (any, error
 		return nil, badRequest("Missing check state")
 	}
 	p := h.rowParameters(r)
-	return serveCatalogQuery(h.Server, w, r, catalog.ForPeer(catalog.ChecksInStateQuery, p.peer),
+	return serveCatalogQuery(h.Server, w, r, catalog.ChecksInStateQuery,
 		catalog.ChecksInState{State: status, NodeMeta: p.meta, Peer: p.peer, Filter: p.filter, Near: p.near, NearNamed: p.nearNamed})
 }
 

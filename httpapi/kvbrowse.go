@@ -24,7 +24,7 @@ func (h kvHandler) search(w http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	result, err := call(h.Server, r, kv.SearchMethod, search)
 	if err != nil {
-		return nil, explainOldKVServer(err)
+		return nil, err
 	}
 	if result.Filtered {
 		markFiltered(w, r)
@@ -40,15 +40,10 @@ func (h kvHandler) details(w http.ResponseWriter, r *http.Request) (any, error) 
 	args := kv.Keys{Prefix: strings.TrimPrefix(r.URL.Path, "/v1/kv-list/"), Separator: parameters(r).Get("separator")}
 	result, err := read(h.Server, w, r, kv.DetailsQuery, args)
 	if err != nil {
-		return nil, explainOldKVServer(err)
+		return nil, err
 	}
 	if result.Value().Filtered {
 		markFiltered(w, r)
 	}
 	return writeResult(h.Server, w, r, result)
-}
-
-// explainOldKVServer replaces the "unknown method" error of a server that lacks the KV RPCs of release 0.3.0.
-func explainOldKVServer(err error) error {
-	return explainUnknown(err, "this request needs servers of release 0.3.0 or later: finish the upgrade first")
 }

@@ -31,7 +31,7 @@ func (h kvHistoryHandler) plan(_ http.ResponseWriter, r *http.Request) (any, err
 		}
 	}
 	plan, err := call(h.Server, r, history.PlanMethod, request)
-	return plan, explainOldKVServer(err)
+	return plan, err
 }
 
 // apply handles PUT /v1/kv-history/apply.
@@ -53,5 +53,5 @@ func (h kvHistoryHandler) apply(_ http.ResponseWriter, r *http.Request) (any, er
 		}
 	}
 	result, err := call(h.Server, r, history.RestoreMethod, &restore)
-	return result, explainOldKVServer(err)
+	return result, err
 }

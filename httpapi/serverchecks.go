@@ -3,7 +3,6 @@ package httpapi
 import (
 	"net/http"
 
-	"lictor/agent/registry"
 	"lictor/health/external"
 )
 
@@ -13,5 +12,5 @@ func (h operatorHandler) serverChecks(_ http.ResponseWriter, r *http.Request) (a
 	if status.Servers == nil {
 		status.Servers = []external.Lease{}
 	}
-	return status, registry.ExplainOldServers(err)
+	return status, err
 }

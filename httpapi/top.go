@@ -20,7 +20,7 @@ func (h operatorHandler) top(_ http.ResponseWriter, r *http.Request) (any, error
 		}
 	}
 	report, err := call(h.Server, r, top.Method, &q)
-	return report, explainUnknown(err, "the server runs a release that does not count requests: send this request to an upgraded server")
+	return report, err
 }
 
 // A tracedRequest counts a request to a server's own HTTP API. It is the request's ResponseWriter.

@@ -12,16 +12,11 @@ func (h operatorHandler) verifyReport(_ http.ResponseWriter, r *http.Request) (a
 	if report.Servers == nil {
 		report.Servers = []verify.Replica{}
 	}
-	return report, explainOldLeader(err)
+	return report, err
 }
 
 // verify compares the servers' states now. A difference is a result, not an error.
 func (h operatorHandler) verify(_ http.ResponseWriter, r *http.Request) (any, error) {
 	report, err := call(h.Server, r, verify.RunMethod, &struct{}{})
-	return report, explainOldLeader(err)
-}
-
-// explainOldLeader replaces the "unknown method" error of a rolling upgrade, in which the leader is upgraded last.
-func explainOldLeader(err error) error {
-	return explainUnknown(err, "the leader runs a release before 0.3.0, which cannot verify replicas: finish the upgrade first")
+	return report, err
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // A Carrier keeps rows that describe running processes across a snapshot restore. It edits the snapshot before Raft installs it,
-// so no reader sees the outdated rows, a crash cannot separate the two steps, and followers of any release need no new command.
+// so no reader sees the outdated rows, a crash cannot separate the two steps, and followers need no command for it.
 type Carrier interface {
 	// HasRows reports whether a state has such rows, and IsRow whether a row of a snapshot shows that. If neither the current
 	// state nor the snapshot does, the snapshot is restored as it is.
@@ -20,8 +20,8 @@ type Carrier interface {
 	IsRow(state.Row) bool
 	// Pause refuses changes of the rows until resume is called.
 	Pause() (resume func())
-	// Carry writes the rows of current to tx, which holds the snapshot. It returns the server features that they may use.
-	Carry(tx, current *state.Tx) (features []string)
+	// Carry writes the rows of current to tx, which holds the snapshot.
+	Carry(tx, current *state.Tx)
 }
 
 // carry replaces a staged state with one that the Carrier has edited. Once it has returned without an error, the caller must call
@@ -71,13 +71,6 @@ type carryCommand struct {
 }
 
 func (c *carryCommand) Apply(tx *state.Tx) (any, error) {
-	for _, name := range c.carrier.Carry(tx, c.current) {
-		if f := RequiredFeatures.Get(c.current, name); f != nil {
-			RequiredFeatures.Insert(tx, f)
-		}
-		if r := RequiredReleases.Get(c.current, name); r != nil {
-			RequiredReleases.Insert(tx, r)
-		}
-	}
+	c.carrier.Carry(tx, c.current)
 	return nil, nil
 }

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,7 +15,7 @@ import (
 //msgp:ignore FeatureGate
 //go:generate go tool msgp -o features_gen.go -tests=false -io=false
 
-// RequireFeature records that every Raft peer must support a server feature. It is both the command and the stored row.
+// RequireFeature records that every Raft peer must support a server feature. It is the stored row, and a command in old logs.
 // It is never undone, because the Raft log may still hold the feature's commands.
 type RequireFeature struct{ Name string }
 
@@ -48,29 +49,12 @@ func (g *FeatureGate) supports(id, feature string) bool {
 	return g.Releases.Supports(g.ReleaseOf(id), feature)
 }
 
-// PeersSupport reports whether every Raft peer supports a feature now. Unlike Require, it does not keep older servers out later.
-func (g *FeatureGate) PeersSupport(feature string) bool {
-	peers, _, err := g.Node.Servers()
-	return err == nil && !slices.ContainsFunc(peers, func(p Server) bool { return !g.supports(p.ID, feature) })
-}
-
-// Supported returns the error that Require would. It writes nothing.
-func (g *FeatureGate) Supported(name string) error {
-	if err := g.Releases.allow(g.Node.DB().ReadUnwatched(), name); err != nil {
-		return err
-	}
-	return g.ifSupported([]string{name}, func() error { return nil })
-}
-
-// Require fails unless every Raft peer supports the feature, and then keeps servers without it out of Raft. An automatic
-// feature also needs a finalized upgrade. Call Require before writing the feature's first command.
+// Require fails unless every Raft peer supports the feature, and then keeps servers without it out of Raft.
+// Call Require before writing the feature's first command.
 func (g *FeatureGate) Require(ctx context.Context, name string) error {
 	tx := g.Node.DB().ReadUnwatched()
 	if RequiredFeatures.Get(tx, name) != nil {
 		return nil
-	}
-	if err := g.Releases.allow(tx, name); err != nil {
-		return err
 	}
 	return g.ifSupported([]string{name}, func() error {
 		_, err := g.Node.Apply(ctx, g.Releases.requirement(name))
@@ -85,7 +69,9 @@ func (g *FeatureGate) ifSupported(names []string, write func() error) error {
 		return write()
 	}
 	before := g.Node.DB().ReadUnwatched()
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return RequiredFeatures.Get(before, name) != nil })
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return !g.Releases.isNew(name) || RequiredFeatures.Get(before, name) != nil
+	})
 	if len(names) == 0 {
 		return write()
 	}
@@ -110,10 +96,10 @@ func (g *FeatureGate) ifSupported(names []string, write func() error) error {
 
 // logEndOfRollback warns if features that were not required before have raised the oldest release that can read the data.
 func (g *FeatureGate) logEndOfRollback(before *state.Tx, names []string) {
-	previous, current := g.Releases.oldest(requiredNames(before)), g.Releases.oldest(requiredNames(g.Node.DB().ReadUnwatched()))
-	if current > previous && ClusterID(before) != "" {
-		g.Node.Log.Warn("rollback to older releases is no longer possible", "features", strings.Join(names, ","),
-			"oldest_release", g.Releases[current].Version)
+	was := g.Releases.oldest(requiredNames(before))
+	now := g.Releases.oldest(requiredNames(g.Node.DB().ReadUnwatched()))
+	if now != was && ClusterID(before) != "" {
+		g.Node.Log.Warn("rollback to older releases is no longer possible", "features", strings.Join(names, ","), "oldest_release", now)
 	}
 }
 
@@ -132,7 +118,8 @@ func (g *FeatureGate) Check(id string) error {
 	}
 	for f := range RequiredFeatures.All(g.Node.DB().ReadUnwatched()) {
 		if !g.supports(id, f.Name) {
-			return fmt.Errorf("the server does not support %s, which this cluster has used", f.Name)
+			needed := g.Releases.introducedIn(f.Name)
+			return fmt.Errorf("the server's release is %s, and this cluster needs %s or later", cmp.Or(g.ReleaseOf(id), notInGossip), needed)
 		}
 	}
 	return nil

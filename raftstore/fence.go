@@ -3,8 +3,6 @@ package raftstore
 import (
 	"sync"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // These durations are part of the protocol between servers, so no configuration may change them.
@@ -29,31 +27,11 @@ const firstTerm = 2
 //
 // A leadership transfer needs no wait. The old leader voids its lease first, and has passed its own fence, because the request that
 // checks the target's log (isCaughtUp) waits for it.
-//
-// Legacy servers, which send no extension, have no fence and hold a lease of LeaseTimeout. In a mixed cluster:
-//
-//   - Only voters with a fence count towards a lease, and they delay a vote for a legacy candidate by fenceTime. The voter that is
-//     in both quorums thus waits on behalf of that candidate.
-//   - A server neither releases a vote nor replicates until LeaseTimeout after the last request from a legacy leader. This covers
-//     that leader's lease unless it has a larger raft_multiplier or the common voter is a legacy server.
 type fence struct {
-	legacyLease time.Duration
-
-	mu          sync.Mutex // guards the fields below
-	term        uint64     // the latest term in which this server led
-	opens       time.Time  // when replication may start in that term
-	released    uint64     // the latest term whose leader transferred its leadership to this server
-	legacyUntil time.Time  // when a legacy leader's lease no longer depends on this server
-}
-
-// observe records a request from a leader. Call it before Raft handles the request.
-func (f *fence) observe(args *raft.AppendEntriesRequest) {
-	if _, ok := parseExtension(*leaderField(args)); ok {
-		return
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.legacyUntil = time.Now().Add(f.legacyLease)
+	mu       sync.Mutex // guards the fields below
+	term     uint64     // the latest term in which this server led
+	opens    time.Time  // when replication may start in that term
+	released uint64     // the latest term whose leader transferred its leadership to this server
 }
 
 // release records that the leader of a term has voided its lease.
@@ -78,17 +56,7 @@ func (f *fence) replicationDelay(term uint64) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if term > f.term {
-		f.term, f.opens = term, time.Now().Add(max(fenceTime, time.Until(f.legacyUntil)))
+		f.term, f.opens = term, time.Now().Add(fenceTime)
 	}
 	return time.Until(f.opens)
-}
-
-// voteDelay returns how long to hold back a vote that Raft has just granted.
-func (f *fence) voteDelay(legacyCandidate bool) time.Duration {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if legacyCandidate {
-		return max(fenceTime, time.Until(f.legacyUntil))
-	}
-	return time.Until(f.legacyUntil)
 }

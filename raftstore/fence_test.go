@@ -9,10 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"lictor/internal/state"
-	"lictor/raftstore/storage"
 )
 
 func setMultiplier(conf *Config, multiplier time.Duration) {
@@ -123,58 +120,4 @@ func TestAwaitCatchUpOutlastsFence(t *testing.T) {
 			t.Errorf("key is %q: %v", value(next.Node, "key"), err)
 		}
 	})
-}
-
-func TestLegacyVoterGrantsNoLease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		members := storage.NewMembership(1, configurationOf("a", "b", "c"))
-		for _, extended := range []bool{false, true} {
-			l := newLease("a", readLease)
-			l.record(appendResult{id: "b", term: 3, sent: time.Now(), accepted: true, heartbeat: true, extended: extended}, members)
-			if l.holds(3) != extended {
-				t.Errorf("extension %t: lease holds: %t", extended, l.holds(3))
-			}
-			if !l.await(t.Context(), 3, time.Now(), func() bool { return true }) {
-				t.Errorf("extension %t: voter does not confirm leadership", extended)
-			}
-		}
-	})
-}
-
-// Raft's own transport sends what a legacy server sends.
-func TestVoteForLegacyCandidateWaitsForLease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, nil, "a", "b", "c")
-		old, candidate := c.awaitLeader(), c.server("b")
-		time.Sleep(time.Second)
-		c.put("key", "old")
-		c.isolate("a", true)
-		index, term := old.lastEntry()
-		var response raft.RequestVoteResponse
-		err := candidate.trans.NetworkTransport.RequestVote("c", "", &raft.RequestVoteRequest{
-			RPCHeader: candidate.trans.header(), Term: term + 1, LastLogIndex: index, LastLogTerm: term, LeadershipTransfer: true}, &response)
-		if err != nil || !response.Granted || old.lease.holds(term) {
-			t.Errorf("granted: %t, old lease holds: %t, error: %v", response.Granted, old.lease.holds(term), err)
-		}
-	})
-}
-
-func TestFailoverWaitsForLegacyLease(t *testing.T) {
-	for _, follower := range []raft.ServerID{"b", "c"} { // the candidate, then its voter
-		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, nil, "a", "b", "c")
-			old := c.awaitLeader()
-			time.Sleep(time.Second)
-			start := time.Now()
-			heartbeat := &raft.AppendEntriesRequest{RPCHeader: old.trans.header(), Term: old.raft.CurrentTerm()}
-			if err := old.trans.NetworkTransport.AppendEntries(follower, "", heartbeat, &raft.AppendEntriesResponse{}); err != nil {
-				t.Fatal(err)
-			}
-			c.kill("a")
-			c.put("key", "new")
-			if took := time.Since(start); took < old.LeaseTimeout || took >= old.HeartbeatTimeout {
-				t.Errorf("lease granted by %s: failover took %s", follower, took)
-			}
-		})
-	}
 }

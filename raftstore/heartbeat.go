@@ -55,7 +55,6 @@ func (t *transport) untilStop(handle func(raft.RPC)) func(raft.RPC) {
 // heartbeat responds to a heartbeat. It blocks on the main loop, unless this server already follows the sender or its disk is stalled.
 func (t *transport) heartbeat(call raft.RPC) {
 	args := call.Command.(*raft.AppendEntriesRequest)
-	t.fence.observe(args)
 	t.node.stall.observe(args, t.node.raft.CurrentTerm())
 	var result raft.RPCResponse
 	if _, leader := t.node.raft.LeaderWithID(); leader == raft.ServerID(args.ID) && t.follows(args.Term) {

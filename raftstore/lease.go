@@ -26,7 +26,6 @@ type lease struct {
 	mu          sync.Mutex // guards the fields below
 	term        uint64
 	acked       map[raft.ServerID]time.Time // send time of the latest request that each voter accepted in this term
-	fenced      map[raft.ServerID]bool      // voters whose last heartbeat response had the extension
 	confirmedAt time.Time                   // a quorum has accepted requests sent at this time or later
 	deposedIn   uint64                      // a term in which another server reported a later one
 	changed     chan struct{}               // closed at the next change; nil without waiters
@@ -44,9 +43,6 @@ type appendResult struct {
 	failed    bool
 	accepted  bool
 	newerTerm bool // the follower is in a later term
-
-	heartbeat bool
-	extended  bool // the response has the extension, which only heartbeat responses carry
 }
 
 // record updates the lease with the outcome of an RPC.
@@ -55,7 +51,6 @@ func (l *lease) record(r appendResult, m *storage.Membership) {
 	defer l.mu.Unlock()
 	if r.term > l.term {
 		l.term, l.acked, l.confirmedAt = r.term, map[raft.ServerID]time.Time{}, time.Time{}
-		l.fenced = map[raft.ServerID]bool{}
 	}
 	switch {
 	case r.term < l.term:
@@ -64,16 +59,12 @@ func (l *lease) record(r appendResult, m *storage.Membership) {
 		l.deposedIn = r.term
 	case r.failed:
 		delete(l.acked, r.id) // the voter may have restarted and lost its leader
-		delete(l.fenced, r.id)
 	case r.accepted && r.sent.After(l.acked[r.id]):
 		l.acked[r.id] = r.sent
 	}
-	if r.accepted && r.heartbeat {
-		l.fenced[r.id] = r.extended
-	}
-	l.confirmedAt = l.quorumTime(m, false)
+	l.confirmedAt = l.quorumTime(m)
 	end := int64(0)
-	if start := l.quorumTime(m, true); !start.IsZero() {
+	if start := l.confirmedAt; !start.IsZero() {
 		end = int64(start.Add(l.length).Sub(l.epoch))
 	}
 	l.until.Store(end)
@@ -82,13 +73,13 @@ func (l *lease) record(r appendResult, m *storage.Membership) {
 
 // quorumTime returns the latest time such that a quorum accepted requests sent then or later, or the zero time. The caller holds
 // mu.
-func (l *lease) quorumTime(m *storage.Membership, fencedOnly bool) time.Time {
+func (l *lease) quorumTime(m *storage.Membership) time.Time {
 	need := m.Quorum()
 	times := make([]time.Time, 0, 8)
 	for _, id := range m.Voters {
 		if id == l.self {
 			need--
-		} else if t, ok := l.acked[id]; ok && (!fencedOnly || l.fenced[id]) {
+		} else if t, ok := l.acked[id]; ok {
 			times = append(times, t)
 		}
 	}

@@ -124,7 +124,7 @@ func (b *readBarrier) senderCompletesQuorum(r ReadIndex, term uint64) bool {
 	n := b.node
 	members := n.store.Membership()
 	return r.Term == term && members.Quorum() == 2 && r.Sender != n.ID &&
-		(r.Address == "" || n.trans.clones.confirmed(raft.ServerID(r.Sender), r.Address, term)) &&
+		n.trans.clones.confirmed(raft.ServerID(r.Sender), r.Address, term) &&
 		members.IsVoter(raft.ServerID(r.Sender)) && members.IsVoter(raft.ServerID(n.ID)) && n.isLeaderIn(term)
 }
 

@@ -160,12 +160,12 @@ func TestLateResponsesDoNotRenewLease(t *testing.T) {
 		members := storage.NewMembership(1, configurationOf("a", "b", "c"))
 		sent := time.Now()
 		time.Sleep(time.Second)
-		l.record(appendResult{id: "b", term: 3, sent: sent, accepted: true, heartbeat: true, extended: true}, members)
+		l.record(appendResult{id: "b", term: 3, sent: sent, accepted: true}, members)
 		if l.holds(3) {
 			t.Error("a late response renewed the lease")
 		}
 		now := time.Now()
-		l.record(appendResult{id: "b", term: 3, sent: now, accepted: true, heartbeat: true, extended: true}, members)
+		l.record(appendResult{id: "b", term: 3, sent: now, accepted: true}, members)
 		if !l.holds(3) || l.holds(4) {
 			t.Error("the lease does not hold")
 		}
@@ -175,12 +175,12 @@ func TestLateResponsesDoNotRenewLease(t *testing.T) {
 		if !l.await(ctx, 3, now, isLeader) || l.await(ctx, 3, now.Add(1), isLeader) {
 			t.Error("the confirmation does not depend on the send time")
 		}
-		l.record(appendResult{id: "c", term: 3, sent: time.Now(), accepted: true, heartbeat: true, extended: true}, members)
+		l.record(appendResult{id: "c", term: 3, sent: time.Now(), accepted: true}, members)
 		l.void(3)
 		if l.holds(3) {
 			t.Error("the lease holds after it was voided")
 		}
-		l.record(appendResult{id: "c", term: 4, sent: time.Now(), accepted: true, heartbeat: true, extended: true}, members)
+		l.record(appendResult{id: "c", term: 4, sent: time.Now(), accepted: true}, members)
 		if !l.holds(4) {
 			t.Error("the lease of the next term does not hold")
 		}

@@ -11,18 +11,16 @@ import (
 //msgp:ignore knownRelease
 //go:generate go tool msgp -o requirerelease_gen.go -tests=false -io=false
 
-// RequireRelease requires a feature of release 0.4.0 or later, which may be that release's finalization. It is both the command
-// and the stored row.
+// RequireRelease requires a feature, which may be a release's finalization. It is both the command and the stored row.
 //
-// It exists to stop older servers. They would apply RequireFeature and FinalizeUpgrade for any name, and then diverge at the
-// first field that they do not know. Releases before 0.4.0 know neither this command nor its table. Later ones fail to decode
-// a Release after their own, in the log and in a snapshot alike.
+// It stops a server of the previous release, which would otherwise diverge at the first field that it does not know: a server
+// fails to decode a Release after its own, in the log and in a snapshot alike.
 type RequireRelease struct {
 	Feature string
 	Release knownRelease
 }
 
-// RequiredReleases holds the release of each required feature from 0.4.0 on.
+// RequiredReleases holds the release of each feature that RequireRelease has required.
 var RequiredReleases = state.NewTable("required-releases", func(r *RequireRelease) string { return r.Feature })
 
 // Apply stores the row and requires the feature.
@@ -31,13 +29,9 @@ func (r *RequireRelease) Apply(tx *state.Tx) (any, error) {
 	return plainRequirement(r.Feature).Apply(tx)
 }
 
-// requirement returns the command that requires a feature, in the form that the feature's release can apply.
+// requirement returns the command that requires a feature.
 func (rs Releases) requirement(feature string) state.Command {
-	version := rs[rs.introduced(feature)].Version
-	if release.AtLeast(version, "0.4.0") {
-		return &RequireRelease{Feature: feature, Release: knownRelease(version)}
-	}
-	return plainRequirement(feature)
+	return &RequireRelease{Feature: feature, Release: knownRelease(rs.introducedIn(feature))}
 }
 
 func plainRequirement(feature string) state.Command {

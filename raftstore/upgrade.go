@@ -11,7 +11,6 @@ import (
 	"lictor/internal/foundation/release"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
-	"lictor/internal/state/scan"
 )
 
 //msgp:ignore UpgradeService
@@ -24,9 +23,7 @@ var (
 	FinalizeUpgradeMethod = rpc.Method[struct{}, UpgradeStatus]{Name: "Operator.FinalizeUpgrade", Idempotent: true, Class: rpc.ClassOperator}
 )
 
-// FinalizeUpgrade finalizes the upgrade to a release. It is both the command and the stored row. Releases before 0.3.0 know
-// neither, so a downgraded server stops instead of silently dropping the fields that it cannot store. From 0.4.0 on it is
-// applied through RequireRelease, which stops 0.3.0 too.
+// FinalizeUpgrade finalizes the upgrade to a release. It is the stored row, which RequireRelease writes, and a command in old logs.
 type FinalizeUpgrade struct{ Version string }
 
 // FinalizedReleases holds the releases to which an upgrade was finalized.
@@ -50,7 +47,7 @@ func (f *FinalizeUpgrade) Apply(tx *state.Tx) (any, error) {
 }
 
 func (f *FinalizeUpgrade) requirement() *RequireFeature {
-	return &RequireFeature{Release{Version: f.Version}.finalization()}
+	return &RequireFeature{finalization(f.Version)}
 }
 
 // UpgradeStatus describes the upgrade of one datacenter.
@@ -58,10 +55,10 @@ type UpgradeStatus struct {
 	Release       string          // of the server that responds
 	Finalized     bool            // true if Release needs no further finalization
 	OldestRelease string          // that the datacenter can roll back to
-	Servers       []ServerRelease `msg:"Servers,allownil"` // the Raft peers, and live servers that are not peers
-	Features      []UsedFeature   `msg:"Features,allownil"`
-	Pending       []string        `msg:"Pending,allownil"` // features that wait for the finalization
-	// Titles maps the names in Features and Pending to what the manual calls them. A 0.3.0 server sends none.
+	Servers       []ServerRelease `msg:"Servers,allownil"`  // the Raft peers, and live servers that are not peers
+	Features      []UsedFeature   `msg:"Features,allownil"` // those that have ended the rollback
+	Pending       []string        `msg:"Pending,allownil"`  // features that wait for the finalization; only 0.12.0 lists any
+	// Titles maps the names in Features and Pending to what the manual calls them.
 	Titles map[string]string `msg:"Titles,omitempty" json:",omitempty"`
 }
 
@@ -84,17 +81,13 @@ const (
 	finalizeProbeTimeout = 2 * time.Second
 )
 
-// An UpgradeService reports and finalizes upgrades. All fields but AfterFinalize are required.
+// An UpgradeService reports and finalizes upgrades. All fields are required.
 type UpgradeService struct {
 	Gate *FeatureGate
 	// Members lists the servers that gossip knows.
 	Members func() []Member
 	// Probe fails unless a server responds to an RPC.
 	Probe func(context.Context, rpc.Target) error
-	// Unrecorded lists the unrecorded features that the stored data uses.
-	Unrecorded func(*state.Tx) []string
-	// AfterFinalize starts automatic features before Finalize responds.
-	AfterFinalize func(context.Context)
 }
 
 // Status serves UpgradeStatusMethod. It requires operator:read.
@@ -105,11 +98,7 @@ func (s *UpgradeService) Status(ctx context.Context, az acl.Authorizer, _ *struc
 	if _, err := s.Gate.Node.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return UpgradeStatus{}, err
 	}
-	unrecorded, err := scan.Value(ctx, s.Gate.Node.DB(), az, func(tx *state.Tx) ([]string, error) { return s.Unrecorded(tx), nil })
-	if err != nil {
-		return UpgradeStatus{}, err
-	}
-	return s.status(unrecorded)
+	return s.status()
 }
 
 // Finalize serves FinalizeUpgradeMethod. It requires operator:write. If a finalization is pending, every server must be alive and support it.
@@ -120,47 +109,47 @@ func (s *UpgradeService) Finalize(ctx context.Context, az acl.Authorizer, _ *str
 	if _, err := s.Gate.Node.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return UpgradeStatus{}, err
 	}
-	if err := s.finalize(ctx, s.Gate.Releases.finalizationTarget()); err != nil {
+	if err := s.finalize(ctx); err != nil {
 		return UpgradeStatus{}, err
 	}
-	if s.AfterFinalize != nil {
-		s.AfterFinalize(ctx)
-	}
-	return s.status(s.Unrecorded(s.Gate.Node.DB().ReadUnwatched()))
+	return s.status()
 }
 
-// FinalizeNewCluster finalizes a new cluster for the newest finalizable release that all its servers support, if there is one.
+// FinalizeNewCluster finalizes a new cluster if all its servers run this release.
 // A new leader calls it before it gives the cluster an ID.
 func (s *UpgradeService) FinalizeNewCluster(ctx context.Context) error {
 	tx, log := s.Gate.Node.DB().ReadUnwatched(), s.Gate.Node.Log
 	if ClusterID(tx) != "" {
-		if !isFinalized(tx, s.Gate.Releases.finalizationTarget()) {
+		if !s.isFinalized(tx) {
 			log.Info("the upgrade is not finalized; once a rollback is no longer needed, run lictor operator upgrade finalize")
 		}
 		return nil
 	}
-	for _, target := range s.Gate.Releases.finalizable() {
-		err := s.finalize(ctx, target)
-		if err == nil || rpc.CodeOf(err) != rpc.Invalid {
-			return err
-		}
-		log.Warn("the new cluster is not finalized; run lictor operator upgrade finalize later", "release", target.Version, "error", err)
+	err := s.finalize(ctx)
+	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
+		log.Warn("the new cluster is not finalized; run lictor operator upgrade finalize later", "error", err)
+		return nil
 	}
-	return nil
+	return err
 }
 
-func isFinalized(tx *state.Tx, r Release) bool { return FinalizedReleases.Get(tx, r.Version) != nil }
+// isFinalized reports whether the running release needs no finalization, or has had it.
+func (s *UpgradeService) isFinalized(tx *state.Tx) bool {
+	releases := s.Gate.Releases
+	return !releases.Finalizable || FinalizedFor(tx, releases.Current)
+}
 
-// finalize requires that every server has the target release. Except in a new cluster, which has no ID yet, all must also be running.
-func (s *UpgradeService) finalize(ctx context.Context, target Release) error {
+// finalize requires that every server runs this release. Except in a new cluster, which has no ID yet, all must also be running.
+func (s *UpgradeService) finalize(ctx context.Context) error {
 	tx := s.Gate.Node.DB().ReadUnwatched()
-	if isFinalized(tx, target) {
+	if s.isFinalized(tx) {
 		return nil
 	}
 	servers, err := s.servers()
 	if err != nil {
 		return err
 	}
+	target := s.Gate.Releases.Current
 	for _, server := range servers {
 		name := cmp.Or(server.Name, server.ID)
 		if ClusterID(tx) != "" {
@@ -168,15 +157,12 @@ func (s *UpgradeService) finalize(ctx context.Context, target Release) error {
 				return rpc.Errorf(rpc.Invalid, "cannot finalize the upgrade: %s; start or remove it first", err)
 			}
 		}
-		if !s.Gate.supports(server.ID, target.finalization()) {
+		if !s.Gate.supports(server.ID, finalization(target)) {
 			return rpc.Errorf(rpc.Invalid, "cannot finalize the upgrade to %s: the release of server %s is %s; upgrade or remove it first",
-				target.Version, name, server.Release)
+				target, name, server.Release)
 		}
 	}
-	return s.Gate.ifSupported([]string{target.finalization()}, func() error {
-		_, err := s.Gate.Node.Apply(ctx, s.Gate.Releases.requirement(target.finalization()))
-		return err
-	})
+	return s.Gate.Require(ctx, finalization(target))
 }
 
 // checkRunning fails for a server that is down. It may be in the middle of a rollback, which its gossip tags do not show yet.
@@ -197,29 +183,25 @@ func (s *UpgradeService) checkRunning(ctx context.Context, server ServerRelease)
 	return nil
 }
 
-func (s *UpgradeService) status(unrecorded []string) (UpgradeStatus, error) {
+func (s *UpgradeService) status() (UpgradeStatus, error) {
 	tx, releases := s.Gate.Node.DB().ReadUnwatched(), s.Gate.Releases
 	servers, err := s.servers()
 	if err != nil {
 		return UpgradeStatus{}, err
 	}
-	used := append(requiredNames(tx), unrecorded...)
+	used := requiredNames(tx)
 	status := UpgradeStatus{
-		Release:       releases.current().Version,
-		Finalized:     isFinalized(tx, releases.finalizationTarget()),
-		OldestRelease: releases[releases.oldest(used)].Version,
+		Release:       releases.Current,
+		Finalized:     FinalizedFor(tx, BaseRelease) && s.isFinalized(tx),
+		OldestRelease: releases.oldest(used),
 		Servers:       servers,
-		Pending:       releases.pending(tx),
 		Titles:        map[string]string{},
 	}
-	for _, name := range used {
-		if _, ok := finalizedVersion(name); !ok {
-			status.Features = append(status.Features, UsedFeature{name, releases[releases.introduced(name)].Version})
-			status.Titles[name] = releases.title(name)
+	for _, f := range releases.Features {
+		if slices.Contains(used, f.Name) {
+			status.Features = append(status.Features, UsedFeature{f.Name, releases.Current})
+			status.Titles[f.Name] = f.Title
 		}
-	}
-	for _, name := range status.Pending {
-		status.Titles[name] = releases.title(name)
 	}
 	return status, nil
 }
@@ -241,7 +223,7 @@ func (s *UpgradeService) servers() ([]ServerRelease, error) {
 		}
 		if i >= 0 && servers[i].Status != memberAlive { // a renamed server is in gossip twice
 			servers[i].Name, servers[i].Status = m.Name, m.Status
-			servers[i].Release = cmp.Or(s.Gate.ReleaseOf(m.ID), s.Gate.Releases[0].Version) // the first release advertises none
+			servers[i].Release = cmp.Or(s.Gate.ReleaseOf(m.ID), notInGossip)
 		}
 	}
 	slices.SortFunc(servers, func(a, b ServerRelease) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })

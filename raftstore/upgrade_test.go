@@ -15,31 +15,33 @@ import (
 	"lictor/internal/state"
 )
 
-var testReleases = Releases{
-	{Version: "0.1.0"},
-	{Version: "0.2.0", Explicit: []Feature{{"manual", "Manual"}}, Automatic: []Feature{{"auto2", "Auto 2"}}},
-	{Version: "0.3.0", Automatic: []Feature{{"auto3", "Auto 3"}}, Finalizable: true},
-	{Version: "0.4.0", Explicit: []Feature{{"manual4", "Manual 4"}}, Automatic: []Feature{{"auto4", "Auto 4"}}, Finalizable: true},
-	{Version: "0.5.0"},
-}
+// The invented releases of these tests. They precede the running one, which could not decode later ones.
+const (
+	oldRelease      = "0.8.0"
+	previousRelease = "0.9.0"
+	currentRelease  = "0.10.0"
+)
 
 // An upgradeTest is a cluster of the servers a, b and c, with a fake gossip pool.
 type upgradeTest struct {
 	*UpgradeService
 	t       *testing.T
 	leader  *testServer
-	release map[string]int // number of testReleases that each server has
-	failed  string         // in gossip
-	killed  string         // but still alive in gossip
+	release map[string]string // by server ID
+	failed  string            // in gossip
+	killed  string            // but still alive in gossip
 }
 
-// runUpgrade runs a test on a cluster of release 3. If upgraded is set, the cluster has existed before.
-func runUpgrade(t *testing.T, upgraded bool, test func(u *upgradeTest)) {
+// runUnfinalized runs a test on a cluster whose servers all run a release that adds the feature "manual" and needs a finalization.
+// If upgraded is set, the cluster has existed before.
+func runUnfinalized(t *testing.T, upgraded bool, test func(u *upgradeTest)) {
 	synctest.Test(t, func(t *testing.T) {
-		u := &upgradeTest{t: t, leader: newCluster(t, nil, "a", "b", "c").awaitLeader(), release: map[string]int{"a": 3, "b": 3, "c": 3}}
-		gate := &FeatureGate{Node: u.leader.Node, Releases: testReleases[:3], ReleaseOf: u.releaseOf}
+		u := &upgradeTest{t: t, leader: newCluster(t, nil, "a", "b", "c").awaitLeader()}
+		u.release = map[string]string{"a": currentRelease, "b": currentRelease, "c": currentRelease}
+		releases := Releases{Previous: previousRelease, Current: currentRelease, Features: []Feature{{"manual", "Manual"}}, Finalizable: true}
+		gate := &FeatureGate{Node: u.leader.Node, Releases: releases, ReleaseOf: func(id string) string { return u.release[id] }}
 		u.leader.service.Features = gate
-		u.UpgradeService = &UpgradeService{Gate: gate, Members: u.members, Probe: u.probe, Unrecorded: func(*state.Tx) []string { return nil }}
+		u.UpgradeService = &UpgradeService{Gate: gate, Members: u.members, Probe: u.probe}
 		if upgraded {
 			_, err := u.leader.Apply(t.Context(), &NameCluster{ID: "id"})
 			u.expectError(err, "")
@@ -48,16 +50,27 @@ func runUpgrade(t *testing.T, upgraded bool, test func(u *upgradeTest)) {
 	})
 }
 
-func (u *upgradeTest) releaseOf(id string) string {
-	if u.release[id] <= 1 {
-		return ""
-	}
-	return testReleases[u.release[id]-1].Version
+// runUpgrade is runUnfinalized after the leader's first write.
+func runUpgrade(t *testing.T, upgraded bool, test func(u *upgradeTest)) {
+	runUnfinalized(t, upgraded, func(u *upgradeTest) {
+		u.expectError(u.FinalizePrevious(u.t.Context()), "")
+		test(u)
+	})
 }
 
-// upgradeAll moves every server to release 4.
-func (u *upgradeTest) upgradeAll() {
-	u.Gate.Releases, u.release = testReleases[:4], map[string]int{"a": 4, "b": 4, "c": 4}
+func (u *upgradeTest) followers() []string {
+	return slices.DeleteFunc([]string{"a", "b", "c"}, func(id string) bool { return id == u.leader.ID })
+}
+
+func (u *upgradeTest) save() []byte {
+	var archive bytes.Buffer
+	u.expectError(u.leader.service.Save(u.t.Context(), acl.AllowAll(), state.ReadOptions{}, &archive, func(uint64, state.ReadMeta) {}), "")
+	return archive.Bytes()
+}
+
+func (u *upgradeTest) restore(archive []byte) error {
+	_, err := u.leader.service.Restore(u.t.Context(), acl.AllowAll(), bytes.NewReader(archive))
+	return err
 }
 
 // expectRequiredReleases checks the features whose rows stop an older server.
@@ -96,7 +109,6 @@ func (u *upgradeTest) expectError(err error, want string) {
 
 func (u *upgradeTest) expectRequire(feature, want string) {
 	u.t.Helper()
-	u.expectError(u.Gate.Supported(feature), want)
 	u.expectError(u.Gate.Require(u.t.Context(), feature), want)
 }
 
@@ -110,90 +122,88 @@ func (u *upgradeTest) expectStatus(want string) {
 	u.t.Helper()
 	s, err := u.Status(u.t.Context(), acl.AllowAll(), nil)
 	u.expectError(err, "")
-	if got := fmt.Sprintf("finalized=%t oldest=%s used=%v pending=%v", s.Finalized, s.OldestRelease, s.Features, s.Pending); got != want {
+	if got := fmt.Sprintf("finalized=%t oldest=%s used=%v", s.Finalized, s.OldestRelease, s.Features); got != want {
 		u.t.Fatalf("got %s, want %s", got, want)
 	}
 }
 
-func TestAutomaticFeaturesWaitForFinalization(t *testing.T) {
-	runUpgrade(t, true, func(u *upgradeTest) {
-		u.expectError(u.FinalizeNewCluster(u.t.Context()), "")
-		u.expectRequire("auto2", "until the upgrade is finalized")
-		u.expectStatus("finalized=false oldest=0.1.0 used=[] pending=[auto2 auto3]")
-		u.expectRequire("manual", "")
-		u.expectRequire("auto3", "until the upgrade is finalized")
-		u.expectStatus("finalized=false oldest=0.2.0 used=[{manual 0.2.0}] pending=[auto2 auto3]")
-		u.expectFinalize("")
-		u.expectFinalize("")
-		u.expectRequire("auto3", "")
-		u.expectStatus("finalized=true oldest=0.3.0 used=[{auto3 0.3.0} {manual 0.2.0}] pending=[]")
-		u.release["late"] = 2
-		u.expectError(u.Gate.Check("late"), "does not support")
-
-		// The next release needs its own finalization, and keeps the features of this one.
-		u.upgradeAll()
-		u.expectRequire("auto2", "")
-		u.expectRequire("auto4", "until the upgrade is finalized")
-		u.expectStatus("finalized=false oldest=0.3.0 used=[{auto2 0.2.0} {auto3 0.3.0} {manual 0.2.0}] pending=[auto4]")
+func TestFirstLeaderFinalizesOnlyWithAQuorumThatCanApplyIt(t *testing.T) {
+	runUnfinalized(t, true, func(u *upgradeTest) {
+		u.Gate.Releases.Finalizable = false
+		followers := u.followers()
+		u.release[followers[0]] = "0.6.0"
+		delete(u.release, followers[1])
+		u.expectError(u.FinalizePrevious(u.t.Context()), "the voters "+followers[0]+", "+followers[1]+" run a release that is too old")
+		u.expectStatus("finalized=false oldest=0.9.0 used=[]")
 		u.expectRequiredReleases()
-		u.release["late"] = 3
-		u.expectError(u.Gate.Check("late"), "")
-		u.expectFinalize("release of server late is 0.3.0")
-		delete(u.release, "late")
-		u.expectFinalize("")
-		u.expectRequire("auto4", "")
-		u.expectRequiredReleases("auto4", "v0.4.0")
-		u.release["late"] = 3
-		u.expectError(u.Gate.Check("late"), "does not support")
+
+		u.release[followers[1]] = previousRelease
+		u.expectError(u.FinalizePrevious(u.t.Context()), "")
+		u.expectStatus("finalized=true oldest=0.9.0 used=[]")
+		u.expectRequiredReleases("v0.7.0")
+
+		written := u.leader.raft.LastIndex()
+		clear(u.release)
+		u.expectError(u.FinalizePrevious(u.t.Context()), "")
+		if u.leader.raft.LastIndex() != written {
+			u.t.Error("the finalization was written twice")
+		}
 	})
 }
 
 func TestReleaseWithoutReplicatedChangesNeedsNoFinalization(t *testing.T) {
 	runUpgrade(t, true, func(u *upgradeTest) {
-		u.upgradeAll()
+		u.Gate.Releases.Finalizable = false
 		u.expectFinalize("")
-		u.Gate.Releases, u.release = testReleases, map[string]int{"a": 5, "b": 5, "c": 5}
-		u.expectStatus("finalized=true oldest=0.4.0 used=[] pending=[]")
-		u.expectFinalize("")
-		u.expectRequiredReleases("v0.4.0")
-		u.release["late"] = 4
-		u.expectError(u.Gate.Check("late"), "")
+		u.expectStatus("finalized=true oldest=0.9.0 used=[]")
+		u.expectRequiredReleases("v0.7.0")
 	})
 }
 
-func TestReleaseWithoutReplicatedChangesFinalizesAnEarlierOne(t *testing.T) {
-	for _, upgraded := range []bool{false, true} {
-		runUpgrade(t, upgraded, func(u *upgradeTest) {
-			u.Gate.Releases, u.release = testReleases, map[string]int{"a": 5, "b": 5, "c": 3}
-			u.expectFinalize("upgrade to 0.4.0: the release of server c is 0.3.0")
-			u.release["c"] = 4
-			u.expectError(u.FinalizeNewCluster(u.t.Context()), "")
-			if upgraded {
-				u.expectStatus("finalized=false oldest=0.1.0 used=[] pending=[auto2 auto3 auto4]")
-				u.expectFinalize("")
-			}
-			u.expectStatus("finalized=true oldest=0.4.0 used=[] pending=[]")
-			u.expectRequiredReleases("v0.4.0")
-		})
-	}
+func TestServerBeforeThePreviousReleaseIsRefused(t *testing.T) {
+	runUpgrade(t, true, func(u *upgradeTest) {
+		u.release["late"] = previousRelease
+		u.expectError(u.Gate.Check("late"), "")
+		u.release["late"] = oldRelease
+		u.expectError(u.Gate.Check("late"), "the server's release is 0.8.0, and this cluster needs 0.9.0 or later")
+	})
 }
 
-func TestExplicitFeatureStopsOlderReleasesWithoutFinalizing(t *testing.T) {
+func TestNewFeatureEndsRollbackWithoutFinalizing(t *testing.T) {
 	runUpgrade(t, true, func(u *upgradeTest) {
-		u.upgradeAll()
-		u.release["c"] = 3
-		u.expectRequire("manual4", "does not support manual4")
-		if u.Gate.PeersSupport("manual4") || !u.Gate.PeersSupport("manual") {
-			u.t.Error("PeersSupport ignores the oldest peer")
-		}
-		u.release["c"] = 4
-		u.expectRequire("manual4", "")
-		u.expectRequiredReleases("manual4")
-		s, err := u.Status(u.t.Context(), acl.AllowAll(), nil)
-		u.expectError(err, "")
-		if s.Finalized || s.OldestRelease != "0.4.0" || s.Titles["manual4"] != "Manual 4" || s.Titles["auto2"] != "Auto 2" {
-			u.t.Errorf("got %+v", s)
-		}
+		u.release["c"] = previousRelease
+		u.expectRequire("manual", "does not support manual")
+		u.release["c"] = currentRelease
+		u.expectRequire("manual", "")
+		u.expectRequiredReleases("manual", "v0.7.0")
+		u.expectStatus("finalized=false oldest=0.10.0 used=[{manual 0.10.0}]")
+		u.release["late"] = previousRelease
+		u.expectError(u.Gate.Admit("late", func() error { return nil }), "needs 0.10.0 or later")
+	})
+}
+
+// Both releases have a feature that the table does not list, so a peer that gossip has forgotten blocks neither its use nor a restore.
+func TestUnlistedFeatureKeepsRollback(t *testing.T) {
+	runUpgrade(t, true, func(u *upgradeTest) {
+		without := u.save()
+		delete(u.release, u.followers()[0])
+		u.expectRequire("switch", "")
+		with := u.save()
+		u.expectError(u.restore(without), "")
+		u.expectError(u.restore(with), "")
+		u.expectRequiredReleases("switch", "v0.7.0")
+		u.expectStatus("finalized=false oldest=0.9.0 used=[]")
+	})
+}
+
+func TestRestoreOfNewFeatureNeedsEveryServer(t *testing.T) {
+	runUpgrade(t, true, func(u *upgradeTest) {
+		without := u.save()
+		u.expectRequire("manual", "")
+		with := u.save()
+		u.expectError(u.restore(without), "")
+		u.release["c"] = previousRelease
+		u.expectError(u.restore(with), "does not support manual")
 	})
 }
 
@@ -226,86 +236,59 @@ func TestDataOfLaterReleaseCannotBeDecoded(t *testing.T) {
 	}
 }
 
-func TestNewClusterIsFinalizedForItsOldestServer(t *testing.T) {
-	runUpgrade(t, false, func(u *upgradeTest) {
-		u.upgradeAll()
-		u.release["c"] = 3
-		u.expectError(u.FinalizeNewCluster(u.t.Context()), "")
-		u.expectStatus("finalized=false oldest=0.3.0 used=[] pending=[auto4]")
-	})
-}
-
-func TestAutomaticFeatureInUseNeedsNoFinalization(t *testing.T) {
-	runUpgrade(t, true, func(u *upgradeTest) {
-		_, err := u.leader.Apply(u.t.Context(), &RequireFeature{"auto2"}) // as release 2 did
-		u.expectError(err, "")
-		u.expectRequire("auto2", "")
-		u.expectStatus("finalized=false oldest=0.2.0 used=[{auto2 0.2.0}] pending=[auto3]")
-	})
-}
-
 func TestFinalizationNeedsEveryServer(t *testing.T) {
 	runUpgrade(t, true, func(u *upgradeTest) {
-		u.release = map[string]int{"a": 4, "b": 2, "joining": 1}
+		u.release = map[string]string{"a": currentRelease, "b": previousRelease, "joining": oldRelease}
 		s, err := u.Status(u.t.Context(), acl.AllowAll(), nil)
 		u.expectError(err, "")
 		var got []string
 		for _, server := range s.Servers {
 			got = append(got, server.ID+"="+server.Release)
 		}
-		if want := []string{"c=unknown", "a=0.4.0", "b=0.2.0", "joining=0.1.0"}; !slices.Equal(got, want) {
+		if want := []string{"c=unknown", "a=0.10.0", "b=0.9.0", "joining=0.8.0"}; !slices.Equal(got, want) {
 			u.t.Errorf("got %v, want %v", got, want)
 		}
 		u.expectFinalize("status of server c is unknown")
-		u.release["c"] = 3
-		u.expectFinalize("release of server b is 0.2.0")
-		u.release["b"] = 3
-		u.expectFinalize("release of server joining is 0.1.0")
+		u.release["c"] = currentRelease
+		u.expectFinalize("release of server b is 0.9.0")
+		u.release["b"] = currentRelease
+		u.expectFinalize("release of server joining is 0.8.0")
 		u.failed = "b"
 		u.expectFinalize("status of server b is failed")
-		u.expectStatus("finalized=false oldest=0.1.0 used=[] pending=[auto2 auto3]")
-		u.failed, u.killed = "joining", map[bool]string{false: "a", true: "b"}[u.leader.ID == "a"]
+		u.expectStatus("finalized=false oldest=0.9.0 used=[]")
+		u.failed, u.killed = "joining", u.followers()[0]
 		u.expectFinalize("server " + u.killed + " does not respond (connection refused)")
 		u.killed = ""
 		u.expectFinalize("")
+		u.expectStatus("finalized=true oldest=0.10.0 used=[]")
 	})
 }
 
 func TestNewClusterIsFinalizedWithoutOlderServers(t *testing.T) {
 	runUpgrade(t, false, func(u *upgradeTest) {
-		u.release["c"] = 2
+		u.release["c"] = previousRelease
 		u.expectError(u.FinalizeNewCluster(u.t.Context()), "")
-		u.expectStatus("finalized=false oldest=0.1.0 used=[] pending=[auto2 auto3]")
-		u.release["c"] = 3
+		u.expectStatus("finalized=false oldest=0.9.0 used=[]")
+		u.release["c"] = currentRelease
 		u.expectError(u.FinalizeNewCluster(u.t.Context()), "")
-		u.expectStatus("finalized=true oldest=0.3.0 used=[] pending=[]")
+		u.expectStatus("finalized=true oldest=0.10.0 used=[]")
 	})
 }
 
 func TestRestoreKeepsFinalization(t *testing.T) {
-	runUpgrade(t, true, func(u *upgradeTest) {
-		save := func() []byte {
-			var archive bytes.Buffer
-			u.expectError(u.leader.service.Save(u.t.Context(), acl.AllowAll(), state.ReadOptions{}, &archive, func(uint64, state.ReadMeta) {}), "")
-			return archive.Bytes()
-		}
-		restore := func(archive []byte) {
-			_, err := u.leader.service.Restore(u.t.Context(), acl.AllowAll(), bytes.NewReader(archive))
-			u.expectError(err, "")
-		}
-		before := save()
-		restore(before)
-		u.expectStatus("finalized=false oldest=0.1.0 used=[] pending=[auto2 auto3]")
+	runUnfinalized(t, true, func(u *upgradeTest) {
+		before := u.save()
+		u.expectError(u.FinalizePrevious(u.t.Context()), "")
+		between := u.save()
+		u.expectError(u.restore(before), "")
+		u.expectRequiredReleases("v0.7.0")
 		u.expectFinalize("")
-		between := save()
-		u.upgradeAll()
-		u.expectFinalize("")
-		after := save()
+		after := u.save()
 		delete(u.release, "c") // a peer that gossip has forgotten does not block a restore
 		for _, archive := range [][]byte{before, between, after} {
-			restore(archive)
-			u.expectStatus("finalized=true oldest=0.4.0 used=[] pending=[]")
-			u.expectRequiredReleases("v0.4.0")
+			u.expectError(u.restore(archive), "")
+			u.expectStatus("finalized=true oldest=0.10.0 used=[]")
+			u.expectRequiredReleases("v0.10.0", "v0.7.0")
 		}
 	})
 }

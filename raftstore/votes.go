@@ -42,7 +42,7 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 
 // handleRequestVote responds to a vote request, and blocks for as long as the fence requires.
 func (t *transport) handleRequestVote(call raft.RPC, args *raft.RequestVoteRequest) {
-	flags, extended := parseExtension(*candidateField(args))
+	flags, _ := parseExtension(*candidateField(args))
 	if slices.Contains(flags, flagUnconfirmed) && t.node.peers.address(raft.ServerID(args.ID), "") != string(args.Addr) {
 		call.Respond(nil, errUnconfirmed) // gossip still has the original
 		return
@@ -58,9 +58,6 @@ func (t *transport) handleRequestVote(call raft.RPC, args *raft.RequestVoteReque
 	result := t.dispatchAndWait(raft.RPC{Command: args})
 	if response, ok := result.Response.(*raft.RequestVoteResponse); ok && response.Granted {
 		response.Addr = extension(t.clones.addresses()...)
-		if !slices.Contains(flags, flagNoLease) && !t.node.sleep(t.fence.voteDelay(!extended)) {
-			result = raft.RPCResponse{Error: raft.ErrRaftShutdown}
-		}
 	}
 	call.Respond(result.Response, result.Error)
 }

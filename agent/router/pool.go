@@ -145,9 +145,6 @@ func (p *Pool) restoreSnapshot(ctx context.Context, t rpc.Target, h rpc.Header, 
 // Ping blocks until t proves to be alive.
 func (p *Pool) Ping(ctx context.Context, t rpc.Target) error { return p.connectionsTo(t).Ping(ctx, t) }
 
-// SpeaksConsul reports whether t responds in Consul's protocol.
-func (p *Pool) SpeaksConsul(ctx context.Context, t rpc.Target) bool { return p.consul.Probe(ctx, t) }
-
 // Retire stops using the connection to t, and lets the writes in flight complete.
 func (p *Pool) Retire(t rpc.Target) { p.connectionsTo(t).Retire(t) }
 

@@ -6,6 +6,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/gossip"
+	"lictor/internal/foundation/release"
 )
 
 // lanAgents implements catalog.Agents with the LAN gossip pool.
@@ -33,7 +34,7 @@ func (l lanAgents) RequestSync(node string) {
 }
 
 func adoptsMaintenance(m gossip.Member) bool {
-	return releases().Supports(m.Meta.Release, catalog.MaintenanceFeature)
+	return release.AtLeast(m.Meta.Release, release.Previous)
 }
 
 // dropUnadoptable deletes the pending maintenance requests of a live agent that was downgraded since. They would override

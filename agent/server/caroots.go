@@ -11,5 +11,5 @@ func (s *Server) newRootPruner(service *ca.Service, gate *raftstore.FeatureGate)
 		signedIntermediate := raftstore.RequiredFeatures.Get(gate.Node.DB().ReadUnwatched(), ca.Feature) != nil
 		return signedIntermediate || len(s.Federation.Datacenters()) > 1
 	}
-	return &ca.RootPruner{CA: service, Supported: gate.Supported, Federated: federated, Logger: s.Log.With("module", "agent.server.connect")}
+	return &ca.RootPruner{CA: service, Federated: federated, Logger: s.Log.With("module", "agent.server.connect")}
 }

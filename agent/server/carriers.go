@@ -30,9 +30,8 @@ func (all carriers) Pause() func() {
 	}
 }
 
-func (all carriers) Carry(tx, current *state.Tx) (features []string) {
+func (all carriers) Carry(tx, current *state.Tx) {
 	for _, c := range all {
-		features = append(features, c.Carry(tx, current)...)
+		c.Carry(tx, current)
 	}
-	return features
 }

@@ -17,7 +17,7 @@ func (s *Server) newEnrollment(features *raftstore.FeatureGate, keyring *gossip.
 	}
 	return enrollment.New(enrollment.Config{Log: s.Raft, Logger: s.Log.With("module", "agent.enrollment"), Problems: s.Problems,
 		Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain, Node: s.Settings.Node.Name, LAN: s.LAN, Keyring: keyring.Keyring,
-		RequireFeature: features.Require, CheckAdoption: s.checkAdoption, Voters: voters, Audit: s.OnEnroll,
+		CheckAdoption: s.checkAdoption, Voters: voters, Audit: s.OnEnroll,
 		PrepareEviction: s.prepareEviction, Primary: s.Settings.Federate.Primary, WANServers: s.wanServers, CallDatacenter: s.CallDatacenter,
 		Evict: func(ctx context.Context) error {
 			return s.leaderLoop.members.evictAll(ctx, s.Raft.DB().ReadUnwatched())

@@ -7,11 +7,7 @@ import (
 	"lictor/internal/enrollment"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
-	"lictor/raftstore"
 )
-
-// adoptionRelease is the last finalizable release before enrollment.
-const adoptionRelease = "0.4.0"
 
 // checkAdoption implements enrollment.Config.CheckAdoption.
 func (s *Server) checkAdoption(root string) error {
@@ -23,8 +19,6 @@ func (s *Server) checkAdoption(root string) error {
 		return rpc.Errorf(rpc.Invalid, "enrollment needs verify_incoming and verify_server_hostname in tls.internal_rpc on every server")
 	case s.Settings.Primary() != "" || len(s.Settings.Federate.RetryJoin) > 0 || len(s.Federation.DatacenterNames()) > 1:
 		return rpc.Errorf(rpc.Invalid, "enrollment does not support WAN federation or retry_join_wan: keep the current setup, or use cluster peering")
-	case !raftstore.FinalizedFor(s.Raft.DB().ReadUnwatched(), adoptionRelease):
-		return rpc.Errorf(rpc.Invalid, "enrollment needs a finalized upgrade: run lictor operator upgrade finalize")
 	case !slices.Equal(slices.Compact(trusted), []string{root}):
 		return rpc.Errorf(rpc.Invalid, "the leader must trust this CA and no other: use the current CA, and finish any CA rotation first")
 	}

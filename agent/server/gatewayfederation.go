@@ -34,7 +34,7 @@ func (s *Server) reportedSettings() map[string]string {
 	return values
 }
 
-// enableGatewayFederation serves federationstate.EnableMethod. Every server must respond, support the feature and be able to use the key.
+// enableGatewayFederation serves federationstate.EnableMethod. Every server must respond and be able to use the key.
 func (s *services) enableGatewayFederation(ctx context.Context, az acl.Authorizer, _ *struct{}) (struct{}, error) {
 	if err := acl.Require(az, acl.Operator, "", acl.Write); err != nil {
 		return struct{}{}, err
@@ -53,15 +53,12 @@ func (s *services) enableGatewayFederation(ctx context.Context, az acl.Authorize
 
 func (s *services) checkGatewayFederation(ctx context.Context) error {
 	const refused = "cannot enable WAN federation through mesh gateways: "
-	if err := s.raft.Features.Supported(federationstate.Feature); err != nil {
-		return err
-	}
 	settings := s.autopilot.CompareSettings(ctx)
 	if names := settings.Lacking(config.GatewayFederationKey, "true"); len(names) > 0 {
 		return rpc.Errorf(rpc.Invalid, refused+"%s is not set, or has no effect, on %s; correct the configuration and restart those servers",
 			config.GatewayFederationKey, strings.Join(names, ", "))
 	}
-	if _, complete := settings.Reported(); !complete { // a server that is down may be in the middle of a rollback
+	if _, complete := settings.Reported(); !complete {
 		return rpc.Errorf(rpc.Invalid, refused+"not all servers respond (%s); start or remove them first", strings.Join(settings.Unknown(), ", "))
 	}
 	return nil
@@ -74,12 +71,8 @@ func (l *leaderLoop) foundGatewayFederation(ctx context.Context) error {
 		return nil
 	}
 	err := l.services.raft.Features.Require(ctx, federationstate.Feature)
-	if err != nil && rpc.CodeOf(err) == rpc.Invalid { // an older server must not prevent the founding
-		l.log.Warn("the new datacenter cannot federate through mesh gateways yet", "error", err)
-		return nil
-	}
 	if err == nil {
-		l.log.Info("the new datacenter federates through mesh gateways, so its servers need 0.10.0 or later", "key", config.GatewayFederationKey)
+		l.log.Info("the new datacenter federates through mesh gateways", "key", config.GatewayFederationKey)
 	}
 	return err
 }
@@ -94,8 +87,8 @@ func (l *leaderLoop) warnOfGatewayKeys(ctx context.Context) {
 		tx := l.node.DB().Read()
 		enabled := federationstate.Enabled(tx)
 		if !enabled && !warned {
-			l.log.Warn(config.GatewayFederationKey + " and primary_gateways have no effect until you run lictor operator gateway-federation enable, " +
-				"which ends rollback to 0.9.0; if the servers of all datacenters connect directly, remove these keys instead")
+			l.log.Warn(config.GatewayFederationKey + " and primary_gateways have no effect until you run lictor operator gateway-federation enable; " +
+				"if the servers of all datacenters connect directly, remove these keys instead")
 		}
 		warned = !enabled
 		if tx.Watch().Wait(ctx) != nil {

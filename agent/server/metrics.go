@@ -41,9 +41,7 @@ func (s *Server) startMetrics() {
 	s.Metrics.Collect(gauges.healthHistory)
 	s.Metrics.Collect(gauges.kvHistory)
 	s.Metrics.Collect(func(emit telemetry.Emit) {
-		if tx := s.Raft.DB().ReadUnwatched(); raftstore.RequiredFeatures.Get(tx, catalog.MaintenanceFeature) != nil {
-			emit("catalog.maintenance.pending", float64(catalog.PendingMaintenanceCount(tx)))
-		}
+		emit("catalog.maintenance.pending", float64(catalog.PendingMaintenanceCount(s.Raft.DB().ReadUnwatched())))
 	})
 	if s.Settings.Enrollment.Enabled {
 		s.Metrics.GaugeFunc("agent.enrollment.primary_overdue", func() float64 { return s.services.federator.SyncOverdue().Seconds() })

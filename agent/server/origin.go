@@ -14,9 +14,6 @@ import (
 	"lictor/raftstore"
 )
 
-// originRelease must be finalized before a replica records the origins of its sources.
-const originRelease = "0.7.0"
-
 // dataOrigin returns the origin that this datacenter sends to its replicas.
 func dataOrigin(tx *state.Tx) *replicator.Origin {
 	if first := raftstore.FirstAncestor(tx.Unwatched()); first != "" { // only a restore changes it, which fires every watch
@@ -41,7 +38,7 @@ func (s *services) caRootsWithOrigin(tx *state.Tx, az acl.Authorizer, q *struct{
 
 func (s *Server) newOriginGuard(node *raftstore.Node) *replicator.Guard {
 	return &replicator.Guard{Log: node, Retired: s.isRetiredSource, Logger: s.Log.With("module", "agent.server.replication"),
-		Enabled: func(tx *state.Tx) bool { return raftstore.FinalizedFor(tx, originRelease) }}
+		Enabled: func(tx *state.Tx) bool { return raftstore.FinalizedFor(tx, raftstore.BaseRelease) }}
 }
 
 // isRetiredSource implements replicator.Guard.Retired. Most servers must agree, or the election of one misconfigured server would

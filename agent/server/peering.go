@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"lictor/gossip"
+	"lictor/internal/foundation/release"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/grpcserver"
 	"lictor/internal/mesh/configentry"
@@ -25,10 +26,10 @@ func (s *Server) newPeering(features *raftstore.FeatureGate) (*peering.Service, 
 
 // PeerAgents says which members of the LAN pool can serve proxies that peers call.
 func PeerAgents(lan *gossip.Pool) peering.Agents {
-	agents, all := peering.Agents{}, releases()
+	agents := peering.Agents{}
 	for _, m := range lan.Members() {
 		if m.Status != gossip.StatusLeft {
-			agents[strings.ToLower(m.Name)] = all.Supports(m.Meta.Release, peering.MeshFeature)
+			agents[strings.ToLower(m.Name)] = release.AtLeast(m.Meta.Release, release.Previous)
 		}
 	}
 	return agents

@@ -12,7 +12,7 @@ import (
 // whatever its own configuration, because it may become the leader.
 func (s *Server) newClusterRegistration(entries *catalog.Service) *clusterreg.Service {
 	log, checks := s.Log.With("module", "agent.checks"), &s.Settings.Checks
-	return &clusterreg.Service{Log: entries.Log, Catalog: entries, RequireFeature: entries.RequireFeature, Restores: clusterreg.NewRestores(),
+	return &clusterreg.Service{Log: entries.Log, Catalog: entries, Restores: clusterreg.NewRestores(),
 		Duplicates: &clusterreg.Duplicates{DB: s.Raft.DB(), Logger: log},
 		TTLs: clusterreg.NewTTLs(clusterreg.TTLConfig{Log: s.Raft, Logger: log, Metrics: s.Metrics, Members: s.directory.registrationMembers,
 			OutputMaxSize: checks.OutputMaxSize, UpdateInterval: checks.UpdateInterval, DiscardOutput: s.discardsCheckOutput,

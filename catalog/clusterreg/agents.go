@@ -34,8 +34,6 @@ type agents struct {
 
 	// lossEnd is the latest time at which a heartbeat may have been sent to an agent that lost it.
 	lossEnd time.Time
-	// unnamedUntil is agent.forwardsUntil for all agents of release 0.3.0, which send neither reports nor their name.
-	unnamedUntil time.Time
 	// update sets the remaining fields.
 	overdue     bool // an agent is late with its report, but not lost yet
 	allSilent   bool // there are agents, and none reports or forwards heartbeats
@@ -98,10 +96,7 @@ func (s *agents) report(r *Report, now time.Time) {
 // The agent still counts as lost, because whatever stops its reports may stop other heartbeats too.
 func (s *agents) heartbeatArrived(name string, ttl time.Duration, now time.Time) {
 	until := now.Add(min(ttl, maxHeartbeatGap) + lostAfter)
-	switch a := s.byName[name]; {
-	case name == "":
-		s.unnamedUntil = latest(s.unnamedUntil, until)
-	case a != nil && (a.lost || now.Sub(a.reported) > overdueAfter):
+	if a := s.byName[name]; a != nil && (a.lost || now.Sub(a.reported) > overdueAfter) {
 		a.forwardsUntil = latest(a.forwardsUntil, until)
 	}
 }
@@ -109,7 +104,7 @@ func (s *agents) heartbeatArrived(name string, ttl time.Duration, now time.Time)
 // update finds the agents that are overdue or lost.
 func (s *agents) update(now time.Time) {
 	var overdue, reporting, clients, lostClients int
-	forwardsUntil := s.unnamedUntil
+	var forwardsUntil time.Time
 	for _, a := range s.byName {
 		forwardsUntil = latest(forwardsUntil, a.forwardsUntil)
 		silence := now.Sub(a.reported)

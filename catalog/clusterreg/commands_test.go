@@ -39,21 +39,14 @@ func (c cascading) Apply(tx *state.Tx) (any, error) {
 	return result, err
 }
 
-// newRegistrar returns a registrar whose servers have RulesFeature if finalized is set.
-func newRegistrar(t *testing.T, finalized bool) registrar {
+func newRegistrar(t *testing.T) registrar {
 	local, err := state.NewLocal(1, slices.Concat(catalog.Tables(), Tables(), []state.AnyTable{quota.Table})...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	log, logger := cascadingLog{local}, slog.New(slog.DiscardHandler)
-	require := func(_ context.Context, name string) error {
-		if name == RulesFeature && !finalized {
-			return rpc.Errorf(rpc.Invalid, "not finalized")
-		}
-		return nil
-	}
 	entries := &catalog.Service{Log: log, Datacenter: "dc1", RunsExternalChecks: func() bool { return true }}
-	return registrar{t, &Service{Log: log, Catalog: entries, RequireFeature: require, Restores: NewRestores(),
+	return registrar{t, &Service{Log: log, Catalog: entries, Restores: NewRestores(),
 		TTLs: NewTTLs(TTLConfig{Log: log, Logger: logger}), Duplicates: &Duplicates{DB: log.DB(), Logger: logger}}}
 }
 
@@ -111,7 +104,7 @@ func (g registrar) expect(want string) {
 }
 
 func TestRegisteringAgainKeepsStatusAndOtherChecks(t *testing.T) {
-	g := newRegistrar(t, true)
+	g := newRegistrar(t)
 	g.register(webAt("a", ttlCheck("x", catalog.Warning), ttlCheck("y", catalog.Warning)), "")
 	g.register(NewCheckRegister(ttlCheck("z", catalog.Passing), g.instance()), "")
 	g.drain()
@@ -125,7 +118,7 @@ func TestRegisteringAgainKeepsStatusAndOtherChecks(t *testing.T) {
 }
 
 func TestRefusedRegistrationChangesNothing(t *testing.T) {
-	g := newRegistrar(t, true)
+	g := newRegistrar(t)
 	g.register(webAt("a", ttlCheck("x", "")), "")
 	g.register(NewRegister(&catalog.ServiceDefinition{ID: "WEB-1", Name: "api", Address: "a"}, true), rpc.Conflict)
 	g.register(NewRegister(&catalog.ServiceDefinition{ID: "web-2", Name: "web", Address: "b", Check: ttlCheck("X", "")}, false), rpc.Conflict)
@@ -153,27 +146,25 @@ func TestTakeover(t *testing.T) {
 		{"other checks pass", checks{critical, tcpCheck("db", "db:1"), tcpCheck("old", "a:1"), ttlCheck("y", catalog.Passing)}, false,
 			"b db=critical x=warning y=critical"},
 	} {
-		for _, finalized := range []bool{true, false} {
-			t.Run(fmt.Sprint(test.name, ", finalized=", finalized), func(t *testing.T) {
-				g := newRegistrar(t, finalized)
-				g.register(webAt("a", test.holder...), "")
-				if test.drained {
-					g.drain()
-				}
-				want := rpc.Code("")
-				if test.want[0] == 'a' {
-					want = rpc.Conflict
-				}
-				g.register(webAt("b", ttlCheck("x", catalog.Warning)), want)
-				g.expect(test.want)
-			})
-		}
+		t.Run(test.name, func(t *testing.T) {
+			g := newRegistrar(t)
+			g.register(webAt("a", test.holder...), "")
+			if test.drained {
+				g.drain()
+			}
+			want := rpc.Code("")
+			if test.want[0] == 'a' {
+				want = rpc.Conflict
+			}
+			g.register(webAt("b", ttlCheck("x", catalog.Warning)), want)
+			g.expect(test.want)
+		})
 	}
 }
 
 // Entries of release 0.3.0 have no Takeover, and must fail as they did. So must a takeover whose holder has recovered.
 func TestApplyNeedsCurrentEvidenceForTakeover(t *testing.T) {
-	g := newRegistrar(t, true)
+	g := newRegistrar(t)
 	g.register(webAt("a", ttlCheck("x", "")), "")
 	row := catalog.FindCheck(g.tx(), Node, "x")
 	for _, evidence := range []*CheckVersion{nil, {CheckID: "x", ModifyIndex: row.ModifyIndex - 1}, {CheckID: "gone"}} {
@@ -190,21 +181,19 @@ func TestApplyNeedsCurrentEvidenceForTakeover(t *testing.T) {
 	g.expect("a x=passing")
 }
 
-func TestDigestsNeedTheFeatureAndEndWithTheirInstance(t *testing.T) {
-	for finalized, want := range map[bool]string{true: "primary", false: "replica"} {
-		g := newRegistrar(t, finalized)
-		r := NewRegister(&catalog.ServiceDefinition{ID: "web-1", Name: "web", Address: "a", Tags: []string{"replica"}, EnableTagOverride: true}, false)
-		g.register(r, "")
-		promoted := *g.instance()
-		promoted.Tags = []string{"primary"}
-		g.apply(&catalog.Register{Node: Node, SkipNodeUpdate: true, Service: &promoted})
-		g.register(r, "")
-		if got, stored := g.instance().Tags[0], digests.Get(g.tx(), "web-1") != nil; got != want || stored != finalized {
-			t.Errorf("finalized=%v: got the tag %s, digest stored=%v", finalized, got, stored)
-		}
-		g.apply(&catalog.Deregister{Node: Node, ServiceID: "web-1"})
-		if digests.Get(g.tx(), "web-1") != nil {
-			t.Error("the digest outlived its instance")
-		}
+func TestDigestsEndWithTheirInstance(t *testing.T) {
+	g := newRegistrar(t)
+	r := NewRegister(&catalog.ServiceDefinition{ID: "web-1", Name: "web", Address: "a", Tags: []string{"replica"}, EnableTagOverride: true}, false)
+	g.register(r, "")
+	promoted := *g.instance()
+	promoted.Tags = []string{"primary"}
+	g.apply(&catalog.Register{Node: Node, SkipNodeUpdate: true, Service: &promoted})
+	g.register(r, "")
+	if got, stored := g.instance().Tags[0], digests.Get(g.tx(), "web-1") != nil; got != "primary" || !stored {
+		t.Errorf("got the tag %s, digest stored=%v", got, stored)
+	}
+	g.apply(&catalog.Deregister{Node: Node, ServiceID: "web-1"})
+	if digests.Get(g.tx(), "web-1") != nil {
+		t.Error("the digest outlived its instance")
 	}
 }

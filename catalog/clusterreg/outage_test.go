@@ -41,7 +41,6 @@ func TestOutages(t *testing.T) {
 		{name: "load balancer dies", checks: massSilence - 1, expires: 30},
 		{name: "many checks die behind a working load balancer", checks: massSilence - 1, liveVia: []string{"b"}, expires: 30, deregistered: 90},
 		{name: "heartbeats without reports", aDown: always, bDown: always, liveVia: []string{"a"}, expires: 63},
-		{name: "heartbeats through release 0.3.0", aDown: always, bDown: always, liveVia: []string{""}, expires: 45},
 	} {
 		t.Run(o.name, func(t *testing.T) { synctest.Test(t, o.run) })
 	}
@@ -63,7 +62,7 @@ func (l quorumLog) ReadBarrier(ctx context.Context, o state.ReadOptions) (state.
 
 // start registers the instances "dead" and "live", and runs the TTLs until the test ends.
 func (o outage) start(t *testing.T) *TTLs {
-	r, begin := newRegistrar(t, true), time.Now().Add(time.Minute)
+	r, begin := newRegistrar(t), time.Now().Add(time.Minute)
 	for id, count := range map[string]int{"dead": 1 + o.checks, "live": len(o.liveVia)} {
 		d := &catalog.ServiceDefinition{ID: id, Name: "web", Address: "192.0.2.1"}
 		for n := range count {

@@ -55,7 +55,7 @@ func (r *Restores) begin() (end func(), err error) {
 }
 
 // Carry copies the current instances to the snapshot in tx, and makes those that only the snapshot has critical.
-func (*Restores) Carry(tx, current *state.Tx) (features []string) {
+func (*Restores) Carry(tx, current *state.Tx) {
 	if node := catalog.FindNode(current, Node); node != nil {
 		_, _ = catalog.PutNode(tx, node) // only a node with an ID can conflict
 		copyChecks(tx, current, &catalog.Instance{Node: Node})
@@ -67,14 +67,12 @@ func (*Restores) Carry(tx, current *state.Tx) (features []string) {
 				digests.Insert(tx, d)
 			}
 		}
-		features = []string{catalog.ServerChecksFeature, catalog.PortsFeature, RulesFeature}
 	}
 	for i := range catalog.InstancesOn(tx, Node) {
 		if catalog.FindInstance(current, Node, i.ID) == nil {
 			markRestored(tx, i)
 		}
 	}
-	return features
 }
 
 // copyChecks gives an instance in tx the checks and definitions that it has in current. An instance without an ID means the node.

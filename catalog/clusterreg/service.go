@@ -42,8 +42,6 @@ type Service struct {
 	Restores *Restores
 	// Duplicates tells the heartbeats of an instance from those of a refused duplicate.
 	Duplicates *Duplicates
-	// RequireFeature fails unless every Raft peer supports a server feature.
-	RequireFeature func(ctx context.Context, name string) error
 }
 
 // Register serves RegisterMethod. It restarts the TTLs of the checks that it lists.
@@ -61,12 +59,6 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, request *Regi
 		return false, err
 	}
 	defer end()
-	if err := s.RequireFeature(ctx, catalog.ServerChecksFeature); err != nil {
-		return false, err
-	}
-	if err := s.Catalog.RequirePortsSupport(ctx, &r.Instance); err != nil {
-		return false, err
-	}
 	tx, err := s.read(ctx)
 	if err != nil {
 		return false, err
@@ -91,15 +83,6 @@ func (s *Service) Register(ctx context.Context, az acl.Authorizer, request *Regi
 	}
 	s.Duplicates.registered(r, from)
 	return true, nil
-}
-
-// hasRules reports whether the fields of RulesFeature may be written. It is false until an upgrade is finalized.
-func (s *Service) hasRules(ctx context.Context) (bool, error) {
-	err := s.RequireFeature(ctx, RulesFeature)
-	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
-		return false, nil
-	}
-	return err == nil, err
 }
 
 // prepare validates a registration and sets its defaults.

@@ -27,18 +27,12 @@ func (s *Service) prepareTags(ctx context.Context, tx *state.Tx, r *Register) er
 	if r.ChecksOnly || !i.EnableTagOverride {
 		return nil
 	}
-	supported, err := s.hasRules(ctx)
+	encoded, err := json.Marshal(i) // unlike MessagePack, JSON has sorted map keys
 	if err != nil {
-		return err
+		return fmt.Errorf("encode service %q: %w", i.ID, err)
 	}
-	if supported {
-		encoded, err := json.Marshal(i) // unlike MessagePack, JSON has sorted map keys
-		if err != nil {
-			return fmt.Errorf("encode service %q: %w", i.ID, err)
-		}
-		sum := sha256.Sum256(encoded)
-		r.Digest = hex.EncodeToString(sum[:16])
-	}
+	sum := sha256.Sum256(encoded)
+	r.Digest = hex.EncodeToString(sum[:16])
 	if moving := catalog.FindInstance(tx, node, i.ID); node != "" && moving != nil && moving.Service == i.Service {
 		i.Tags = moving.Tags
 	}

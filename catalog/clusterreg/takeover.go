@@ -37,16 +37,8 @@ func (s *Service) takeOver(ctx context.Context, tx *state.Tx, r *Register, holde
 		r.keepChecks(tx, checks, holder.Address)
 		r.ReplaceChecks = true
 	}
-	atomic, err := s.hasRules(ctx)
-	if err != nil {
-		return err
-	}
-	if atomic {
-		r.Takeover = &CheckVersion{CheckID: critical.CheckID, ModifyIndex: critical.ModifyIndex}
-		_, err = s.Log.Apply(ctx, r)
-	} else {
-		err = s.takeOverInTwoSteps(ctx, tx, r, holder, critical)
-	}
+	r.Takeover = &CheckVersion{CheckID: critical.CheckID, ModifyIndex: critical.ModifyIndex}
+	_, err := s.Log.Apply(ctx, r)
 	if err == nil {
 		s.Duplicates.Logger.Info("replaced a service instance", "node", Node, "id", holder.ID, "address", holder.Address,
 			"reason", "check "+critical.CheckID+" was critical, and "+r.Instance.Address+" registered the same ID")
@@ -89,26 +81,6 @@ func targetHost(t *catalog.CheckTarget) string {
 	address, _, _ := strings.Cut(cmp.Or(t.TCP, t.UDP, t.GRPC, t.H2PING), "/") // a gRPC target may name a service
 	host, _, _ := net.SplitHostPort(address)
 	return host
-}
-
-// takeOverInTwoSteps uses only the commands of release 0.3.0. If the leader fails between the steps, the ID is free, and the
-// holder's other checks and maintenance mode are lost.
-func (s *Service) takeOverInTwoSteps(ctx context.Context, tx *state.Tx, r *Register, holder *catalog.Instance, critical *catalog.Check) error {
-	if err := r.checkCheckIDs(tx); err != nil {
-		return err
-	}
-	if err := catalog.CheckQuota(tx, Node, &r.Instance); err != nil {
-		return err
-	}
-	if drained := maintenanceOf(tx, holder.ID); drained != nil {
-		r.MaintenanceReason = drained.Notes
-	}
-	ctx = context.WithoutCancel(ctx) // a client that disconnects must not stop it halfway
-	if err := s.deregisterUnlessChanged(ctx, critical); err != nil {
-		return err
-	}
-	_, err := s.Log.Apply(ctx, r) // a conflict if the holder has recovered
-	return err
 }
 
 // deregisterUnlessChanged removes the instance of a check, unless the check has changed since it was read.

@@ -35,7 +35,7 @@ func (l *stalledLog) commit(ctx context.Context) {
 
 func TestHeartbeatOutlastsExpiryWithUnknownOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRegistrar(t, true)
+		r := newRegistrar(t)
 		check := ttlCheck("web", catalog.Passing)
 		check.TTL = catalog.Duration(30 * time.Second)
 		request := NewRegister(&catalog.ServiceDefinition{ID: "web", Name: "web", Address: "192.0.2.1", Checks: []*catalog.CheckDefinition{check}}, false)

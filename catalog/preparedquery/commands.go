@@ -23,7 +23,7 @@ func (s *Set) Apply(tx *state.Tx) (any, error) {
 		return nil, err
 	}
 	if !s.Conditions && q.UsesConditions() {
-		return nil, commandErrorf("failed compiling template: conditions need the server feature %s", ConditionsFeature)
+		return nil, commandErrorf("failed compiling template: conditions need the server feature query-conditions")
 	}
 	q.CreateIndex, q.ModifyIndex = tx.Index(), tx.Index()
 	if old != nil {

@@ -1,8 +1,6 @@
 package preparedquery
 
 import (
-	"context"
-	"errors"
 	"strings"
 	"testing"
 
@@ -71,15 +69,10 @@ func templateFor(service string) Query {
 	return Query{Name: "q-", Template: Template{Type: PrefixMatch}, Service: Service{Service: service}}
 }
 
-func TestConditionsRequireTheirServerFeature(t *testing.T) {
-	k, oldServer := newManager(t), errors.New("a server does not support it")
-	k.RequireFeature = func(context.Context, string) error { return oldServer }
+func TestUpdateAddsConditions(t *testing.T) {
+	k := newManager(t)
 	conditional := templateFor(`${name.suffix == "" ? "web" : name.suffix}`)
-	if _, err := k.Create(t.Context(), acl.AllowAll(), &Set{Query: conditional, Conditions: true}); !errors.Is(err, oldServer) {
-		t.Errorf("got %v", err)
-	}
 	conditional.ID = k.add(t, templateFor(`${ match ( 01 ) }${name.full}$${true}`))
-	k.RequireFeature = func(context.Context, string) error { return nil }
 	if _, err := k.Update(t.Context(), acl.AllowAll(), &Set{Query: conditional}); err != nil {
 		t.Fatal(err)
 	}

@@ -34,9 +34,7 @@ type Manager struct {
 	// Resolve returns the authorizer for a query's stored token, and an index that rises with its permissions. It reads through tx,
 	// so that a change to the token invalidates cached results. It is nil if ACLs are disabled.
 	Resolve func(tx *state.Tx, token string) (acl.Authorizer, uint64, error)
-	// RequireFeature fails unless every Raft peer supports a server feature.
-	RequireFeature func(ctx context.Context, name string) error
-	Timers         Timers
+	Timers  Timers
 }
 
 // Timers holds the latency metrics.
@@ -94,11 +92,6 @@ func (m *Manager) write(ctx context.Context, s *Set) error {
 		return rpc.Errorf(rpc.Internal, "Invalid prepared query: Template.Regexp: %v", err)
 	}
 	s.Conditions = s.Query.UsesConditions()
-	if s.Conditions {
-		if err := m.RequireFeature(ctx, ConditionsFeature); err != nil {
-			return err
-		}
-	}
 	_, err := m.Log.Apply(ctx, s)
 	return wrapCommandError(err)
 }

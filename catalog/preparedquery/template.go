@@ -8,16 +8,13 @@ import (
 	"lictor/internal/foundation/inputlimit"
 )
 
-// ConditionsFeature is the server feature that storing a template with conditions, operators or literals requires.
-const ConditionsFeature = "query-conditions"
-
 // compile checks that a template can be rendered.
 func (q *Query) compile() error {
 	_, err := q.render(q.Name, "")
 	return err
 }
 
-// UsesConditions reports whether the query is a valid template that requires ConditionsFeature.
+// UsesConditions reports whether the query is a valid template with conditions, operators or literals.
 func (q *Query) UsesConditions() bool {
 	s := &scope{full: q.Name, prefix: q.Name, remaining: maxRendered}
 	_, err := q.renderIn(s)

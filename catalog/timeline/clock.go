@@ -6,10 +6,6 @@ import (
 	"lictor/raftstore"
 )
 
-// ClockFeature is the server feature that lets the time of events go back when the leader's clock is corrected. It starts with
-// the finalization for clockRelease, and needs no log entry of its own.
-const ClockFeature = "history-clock"
-
 const clockRelease = "0.4.0"
 
 // maxClockSkew is how far the leader's clock can be behind the last event without making the time go back. It covers the usual

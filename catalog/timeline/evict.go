@@ -5,10 +5,6 @@ import (
 	"lictor/raftstore"
 )
 
-// EvictionFeature is the server feature that lets the newest event of an existing check outlast the events of services that are
-// gone. It starts with the finalization for evictionRelease, and needs no log entry of its own.
-const EvictionFeature = "history-eviction"
-
 const evictionRelease = "0.4.0"
 
 // pastShare is the reciprocal of the share of a group that its past events may keep at the expense of its current ones. A service with

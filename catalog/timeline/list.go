@@ -17,9 +17,8 @@ import (
 
 // The errors of a history that is off.
 var (
-	errNotFinalized = rpc.Errorf(rpc.Invalid, "health history is disabled until the upgrade is finalized: run lictor operator upgrade finalize")
-	errNotStarted   = rpc.Errorf(rpc.Invalid, "health history has not started yet: try again, and see the leader's log if this persists")
-	errDisabled     = rpc.Errorf(rpc.Invalid, "health history is disabled: set health_history.enabled to true on all servers")
+	errNotStarted = rpc.Errorf(rpc.Invalid, "health history has not started yet: try again, and see the leader's log if this persists")
+	errDisabled   = rpc.Errorf(rpc.Invalid, "health history is disabled: set health_history.enabled to true on all servers")
 )
 
 // List serves ListQuery. An event needs the permissions of its check: node:read, and service:read if it has a service.
@@ -73,10 +72,8 @@ func checkEnabled(tx *state.Tx) error {
 		return nil
 	case settings != Settings{}:
 		return errDisabled
-	case finalized(tx):
-		return errNotStarted
 	}
-	return errNotFinalized
+	return errNotStarted
 }
 
 func (q *Request) validate() error {

@@ -10,9 +10,6 @@ import (
 	"lictor/raftstore"
 )
 
-// Feature is the server feature that the commands and tables of the health history need.
-const Feature = "timeline"
-
 const (
 	// The leader looks for expired events every tenth of MaxAge, within these limits.
 	minPruneInterval, maxPruneInterval = time.Second, time.Minute
@@ -24,15 +21,10 @@ type Service struct {
 	Log      state.Log
 	Logger   *slog.Logger
 	Settings Settings // of this server
-	// RequireFeature fails unless every server supports a feature.
-	RequireFeature func(ctx context.Context, name string) error
 
 	// syncLock serializes Sync. It is held across a Raft commit.
 	syncLock ctxmutex.Mutex
 }
-
-// finalized reports whether the datacenter has finalized an upgrade. Every release that can do so has Feature.
-func finalized(tx *state.Tx) bool { return raftstore.FinalizedReleases.Last(tx, "id") != nil }
 
 // AllSettings returns the settings of the servers, and whether every server has reported them.
 type AllSettings func(ctx context.Context) (all []Settings, complete bool)
@@ -72,11 +64,8 @@ func (s *Service) configure(ctx context.Context, change func(stored Settings) Se
 	tx := s.Log.DB().ReadUnwatched()
 	stored := ReadStatus(tx).Settings
 	next := change(stored)
-	if !finalized(tx) || next == stored {
+	if next == stored {
 		return nil
-	}
-	if err := s.RequireFeature(ctx, Feature); err != nil {
-		return err
 	}
 	_, err := s.Log.Apply(ctx, &Configure{next, time.Now().UnixNano()})
 	return err
@@ -92,7 +81,7 @@ func (s *Service) Run(ctx context.Context, servers AllSettings) {
 	warned := false
 	for ctx.Err() == nil {
 		tx := s.Log.DB().Read()
-		finalized(tx) // adds the watch, which a snapshot restore also fires
+		raftstore.FinalizedReleases.Last(tx, "id") // adds a watch that a snapshot restore fires
 		pause := min(max(s.Settings.MaxAge/10, minPruneInterval), maxPruneInterval)
 		err := s.Sync(ctx)
 		if err == nil && s.exceedsOwn() {

@@ -309,9 +309,9 @@ func TestPruningSparesTheCurrentStatus(t *testing.T) {
 	}
 }
 
-func TestOffUntilFinalizedAndWhenDisabled(t *testing.T) {
+func TestOffUntilStartedAndWhenDisabled(t *testing.T) {
 	r := newReplica(t, 0)
-	s := &Service{Log: r, Settings: Settings{true, time.Hour, 1 << 20}, RequireFeature: func(context.Context, string) error { return nil }}
+	s := &Service{Log: r, Settings: Settings{true, time.Hour, 1 << 20}}
 	sync := func(entries uint64) {
 		t.Helper()
 		before := r.index
@@ -326,12 +326,6 @@ func TestOffUntilFinalizedAndWhenDisabled(t *testing.T) {
 		}
 	}
 	r.flap("a", "web-1", 1)
-	sync(0)
-	expectOff("until the upgrade is finalized")
-	if bytes.Contains(r.snapshot(), []byte("health-history")) {
-		t.Error("the snapshot has rows that older releases reject")
-	}
-	r.apply(&raftstore.FinalizeUpgrade{Version: "0.3.0"})
 	expectOff("not started")
 	sync(1)
 	sync(0)

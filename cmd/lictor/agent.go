@@ -76,7 +76,7 @@ func runAgent(c *cli.Console, flags []config.FlagValue, load func() (*config.Loa
 		if err := binary.Check(ctx, flags, loaded, h); err != nil {
 			return err
 		}
-		return binary.CheckDataDir(load)
+		return nil
 	}
 	a, err := agent.New(agent.Config{Load: load, Output: c.Out, ResultCacheBytes: container.ResultCacheBytes(), CheckRestart: checkRestart, Handoff: handoff,
 		Signals: c.Signals, SpareMemory: container.SpareMemory(),

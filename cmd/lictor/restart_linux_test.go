@@ -104,22 +104,6 @@ func TestRestartNeedsTheKeysInUse(t *testing.T) {
 	im.await("GET", "/v1/kv/a?raw", "", "200 value")
 }
 
-func TestRestartIntoReleaseWithoutAdoption(t *testing.T) {
-	tier.Slow(t)
-	im := newTestImage(t)
-	im.write("etc/lictor.d/data.hcl", `data_dir = "data/lictor"`)
-	defer im.start("lictor", "agent", "-config-dir=etc/lictor.d", "-server", "-bootstrap", "-node=s", "-bind=127.0.0.1")()
-	im.await("PUT", "/v1/kv/a", "value", "200 ")
-	im.write("data/lictor/adopted.json", "{}")
-	im.install(`[ "$1" = -help ] && echo " agent" || exec bin/consul "$@"`)
-
-	im.write("etc/lictor.d/data.hcl", `data_dir = "data"`)
-	im.restart(1, "set data_dir to data/lictor")
-	im.write("etc/lictor.d/data.hcl", `data_dir = "data/lictor"`)
-	im.restart(0, "Agent restarted")
-	im.await("GET", "/v1/kv/a?raw", "", "200 value")
-}
-
 func TestRestartFailures(t *testing.T) {
 	tier.Slow(t)
 	im := newTestImage(t)

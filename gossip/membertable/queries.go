@@ -10,8 +10,6 @@ import (
 // Counts are numbers of members.
 type Counts struct {
 	Live, LiveClients int
-	// These count the agents that have not left and may run Lictor 0.1.0 or Consul.
-	MaybeLegacy, MaybeConsul int
 }
 
 // Counts returns the current numbers of members.

@@ -18,8 +18,6 @@ type Traits struct {
 	Server              bool
 	Client              bool
 	ClusterRegistration bool
-	MaybeLegacy         bool // the member may run Lictor 0.1.0
-	MaybeConsul         bool
 }
 
 // A Table is maintained by serf's events. Serf sends no event when a member starts or stops leaving, so the table lists such a
@@ -195,11 +193,8 @@ func (t *Table) reindex(m serf.Member, traits Traits, delta int) {
 		}
 	}
 	live := m.Status == serf.StatusAlive
-	present := m.Status != serf.StatusLeft
 	count(&t.counts.Live, live)
 	count(&t.counts.LiveClients, live && traits.Client)
-	count(&t.counts.MaybeLegacy, present && traits.MaybeLegacy)
-	count(&t.counts.MaybeConsul, present && traits.MaybeConsul)
 	if traits.Server {
 		t.serversChanged.Store(true)
 	}

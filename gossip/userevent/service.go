@@ -18,8 +18,6 @@ var FireMethod = rpc.Method[Event, Event]{Name: "Event.Fire", AnyServer: true, B
 type Service struct {
 	// Broadcast sends an event to all members of the pool, including this agent.
 	Broadcast func(name string, payload []byte) error
-	// NeedsLegacy reports whether a member may run Lictor 0.1.0. Nil means that none does.
-	NeedsLegacy func() bool
 }
 
 // Fire broadcasts an event. It generates the ID unless the event has one, as those from Consul client agents do.
@@ -44,19 +42,12 @@ func (s *Service) Fire(_ context.Context, az acl.Authorizer, e *Event) (Event, e
 	return fired, nil
 }
 
-// broadcast sends the larger format first, so that an event over the size limit reaches no agent.
 func (s *Service) broadcast(e *Event) error {
 	payload, err := e.encode()
 	if err != nil {
 		return err
 	}
-	if err := s.Broadcast(prefix+e.Name, payload); err != nil || s.NeedsLegacy == nil || !s.NeedsLegacy() {
-		return err
-	}
-	if payload, err = e.MarshalMsg(nil); err != nil {
-		return err
-	}
-	return s.Broadcast(legacyPrefix, payload)
+	return s.Broadcast(prefix+e.Name, payload)
 }
 
 // errDenied matches Consul's error, which does not name the missing permission.

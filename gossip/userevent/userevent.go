@@ -14,7 +14,7 @@ import (
 
 //go:generate go tool msgp -o userevent_gen.go -tests=false -io=false
 
-// An Event is a user event. Its msg tags define the RPC format and the gossip format of Lictor 0.1.0.
+// An Event is a user event. Its msg tags define the RPC format.
 type Event struct {
 	ID            string `msg:"i"` // a UUID
 	Name          string `msg:"n"`
@@ -39,22 +39,13 @@ const (
 // Exec is the name of the internal events of `lictor exec`. Event lists omit them.
 const Exec = "_rexec"
 
-// A gossip event's name is a prefix and the user event's name. The prefix selects the format: Consul's, or that of Lictor 0.1.0.
-// legacyPrefix alone names a copy for 0.1.0 agents, which take the name from the payload. Newer agents ignore the copy.
-const (
-	prefix       = "consul:event:"
-	legacyPrefix = "event:"
-)
+// prefix precedes the name of a user event in gossip.
+const prefix = "consul:event:"
 
-// decodeGossip returns nil for gossip events that are not user events, and for legacy copies.
+// decodeGossip returns nil for gossip events that are not user events.
 func decodeGossip(name string, payload []byte) (*Event, error) {
-	switch {
-	case strings.HasPrefix(name, prefix):
+	if strings.HasPrefix(name, prefix) {
 		return Decode(payload)
-	case strings.HasPrefix(name, legacyPrefix) && name != legacyPrefix:
-		e := new(Event)
-		_, err := e.UnmarshalMsg(payload)
-		return e, err
 	}
 	return nil, nil
 }

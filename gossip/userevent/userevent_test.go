@@ -123,11 +123,11 @@ func TestForeignEventsAreTolerated(t *testing.T) {
 		t.Errorf("%v, %v", e, err)
 	}
 	for name, e := range map[string]Event{"no id": {Name: "x"}, "bad filter": {ID: uuid.NewString(), NodeFilter: "["}} {
-		payload, err := e.MarshalMsg(nil)
+		payload, err := e.encode()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := b.Receive(legacyPrefix+"x", payload, 1); got != nil || err == nil {
+		if got, err := b.Receive(prefix+"x", payload, 1); got != nil || err == nil {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
 	}

@@ -90,8 +90,6 @@ type CoordinatorConfig struct {
 	Logger        *slog.Logger
 	Metrics       *telemetry.Registry
 	DeregisterMin time.Duration // the shortest deregister_critical_service_after
-	// RequireFeature fails unless every Raft peer supports a server feature.
-	RequireFeature func(ctx context.Context, name string) error
 }
 
 // A Coordinator tracks which servers run checks, and writes their results. It works on the leader.
@@ -213,9 +211,6 @@ func (c *Coordinator) Report(ctx context.Context, _ acl.Authorizer, r *Report) (
 	}
 	// A leader that was just cut off still has its read lease. It must not log its own failures, which could commit later.
 	if _, err := c.Log.ReadBarrier(ctx, state.ReadOptions{Consistency: state.Consistent}); err != nil {
-		return false, err
-	}
-	if err := c.RequireFeature(ctx, catalog.ServerChecksFeature); err != nil {
 		return false, err
 	}
 	applied, err := c.countdowns.apply(ctx, c.Log, owned)

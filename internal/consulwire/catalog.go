@@ -77,7 +77,7 @@ type CatalogNodesReply struct {
 }
 
 func catalogListNodes(ctx context.Context, a *Adapter, args *CatalogRequest) (CatalogNodesReply, error) {
-	nodes, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.NodesQuery, args.PeerName), catalog.Nodes{Peer: args.PeerName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
+	nodes, meta, err := query(ctx, a, &args.QueryRequest, catalog.NodesQuery, catalog.Nodes{Peer: args.PeerName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
 	return CatalogNodesReply{nodes.Rows, meta}, err
 }
 
@@ -87,7 +87,7 @@ type CatalogServicesReply[T any] struct {
 }
 
 func catalogListServices(ctx context.Context, a *Adapter, args *CatalogRequest) (CatalogServicesReply[catalog.Lists], error) {
-	services, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.ServicesQuery, args.PeerName), catalog.Services{Peer: args.PeerName, NodeMeta: args.nodeMeta(), Filter: args.Filter})
+	services, meta, err := query(ctx, a, &args.QueryRequest, catalog.ServicesQuery, catalog.Services{Peer: args.PeerName, NodeMeta: args.nodeMeta(), Filter: args.Filter})
 	return CatalogServicesReply[catalog.Lists]{services.Tags, meta}, err
 }
 
@@ -149,7 +149,7 @@ func catalogNodeServiceList(ctx context.Context, a *Adapter, args *CatalogNodeRe
 	if args.Node == "" {
 		return CatalogNodeListReply{}, rpc.Errorf(rpc.Invalid, "Must provide node")
 	}
-	found, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.NodeServicesQuery, args.PeerName),
+	found, meta, err := query(ctx, a, &args.QueryRequest, catalog.NodeServicesQuery,
 		catalog.OnNode{Peer: args.PeerName, Node: args.Node, KeepNilTags: true, Filter: args.Filter, MergeCentralConfig: args.MergeCentralConfig})
 	reply := CatalogNodeListReply{QueryMeta: meta}
 	if found != nil {

@@ -35,20 +35,20 @@ type HealthChecksReply struct {
 }
 
 func healthChecksInState(ctx context.Context, a *Adapter, args *HealthStateRequest) (HealthChecksReply, error) {
-	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.ChecksInStateQuery, args.PeerName),
+	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.ChecksInStateQuery,
 		catalog.ChecksInState{Peer: args.PeerName, State: args.State, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
 	rows, canceled := convertInTurn(ctx, args.Token, checks.Rows, toCatalogCheck)
 	return HealthChecksReply{rows, meta}, cmp.Or(err, canceled)
 }
 
 func healthNodeChecks(ctx context.Context, a *Adapter, args *CatalogNodeRequest) (HealthChecksReply, error) {
-	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.NodeChecksQuery, args.PeerName),
+	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.NodeChecksQuery,
 		catalog.NodeChecks{Peer: args.PeerName, Node: args.Node, Filter: args.Filter, KeepNilTags: true})
 	return HealthChecksReply{checks.Rows, meta}, err
 }
 
 func healthServiceChecks(ctx context.Context, a *Adapter, args *CatalogServiceRequest) (HealthChecksReply, error) {
-	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(catalog.ServiceChecksQuery, args.PeerName),
+	checks, meta, err := query(ctx, a, &args.QueryRequest, catalog.ServiceChecksQuery,
 		catalog.ServiceChecks{Peer: args.PeerName, Service: args.ServiceName, NodeMeta: args.nodeMeta(), Filter: args.Filter, Near: args.near(a)})
 	rows, canceled := convertInTurn(ctx, args.Token, checks.Rows, toCatalogCheck)
 	return HealthChecksReply{rows, meta}, cmp.Or(err, canceled)

@@ -61,7 +61,7 @@ func summaryNodeInfo(ctx context.Context, a *Adapter, args *CatalogNodeRequest) 
 
 func summaryNodes(ctx context.Context, a *Adapter, args *CatalogRequest, q summary.NodesRequest) (SummaryNodesReply, error) {
 	q.Peer = args.PeerName
-	nodes, meta, err := query(ctx, a, &args.QueryRequest, catalog.ForPeer(summary.NodesQuery, q.Peer), q)
+	nodes, meta, err := query(ctx, a, &args.QueryRequest, summary.NodesQuery, q)
 	rows, canceled := convertInTurn(ctx, args.Token, nodes.Rows, toSummaryNode)
 	err = cmp.Or(err, canceled)
 	rows = slices.DeleteFunc(rows, func(n SummaryNode) bool { return n.PeerName != args.PeerName })

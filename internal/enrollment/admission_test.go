@@ -1,7 +1,6 @@
 package enrollment
 
 import (
-	"context"
 	"encoding/pem"
 	"errors"
 	"testing"
@@ -53,16 +52,14 @@ func TestCertificateEnrollsOnlyIfTheLostClusterIssuedIt(t *testing.T) {
 	})
 }
 
-func TestAdoptionNeedsTheFeatureAndTheNodesOwnToken(t *testing.T) {
+func TestAdoptionNeedsItsCheckAndTheNodesOwnToken(t *testing.T) {
 	f, a := newFixture(t, nil), testAuthority()
 	adopt := func() error {
 		return errOf(f.Adopt(t.Context(), acl.AllowAll(), &AdoptRequest{CACert: a.Active.Cert, CAKey: a.Active.Key}))
 	}
 	working := f.cfg
-	f.cfg.RequireFeature = func(context.Context, string) error { return errors.New("old server") }
-	f.refused(adopt(), "old server")
-	f.cfg.CheckAdoption = func(string) error { return errors.New("not finalized") }
-	f.refused(adopt(), "not finalized") // before requiring the feature, which ends rollback
+	f.cfg.CheckAdoption = func(string) error { return errors.New("another CA") }
+	f.refused(adopt(), "another CA")
 	f.check(version(f.tx()) == 0, "a refused adoption was written")
 	f.cfg = working
 	f.ok(adopt())

@@ -66,9 +66,6 @@ func (f *Federation) checkFree(name string) error {
 
 // planFederation checks that a datacenter of this name could join. It returns the row that starts the federation, unless there is one.
 func (s *Service) planFederation(tx *state.Tx, c *Cluster, name string) (*Cluster, error) {
-	if !isFinalized(tx) {
-		return nil, rpc.Errorf(rpc.Invalid, "federating needs a finalized upgrade to 0.7.0: run lictor operator upgrade finalize")
-	}
 	for _, m := range s.cfg.LAN.Servers() {
 		if !hasDeparted(&m) && FindHost(tx, m.Name) == nil && !mayBeRemoved(tx, &m) {
 			return nil, rpc.Errorf(rpc.Invalid, "the server %s has not enrolled: run lictor cluster join -adopt on it", m.Name)

@@ -101,7 +101,7 @@ func (s *Service) enroll(ctx context.Context, r *Request, attempt *Attempt) (res
 		if cert, err := pki.ParseCertificate(r.Certificate); err == nil && a.reportsUse() { // the response may be lost or rejected
 			h.Revision, h.NotAfter = r.Revision, min(h.NotAfter, acl.TimestampOf(cert.NotAfter))
 		}
-		if isFinalized(tx) && uuid.Validate(r.NodeID) == nil {
+		if uuid.Validate(r.NodeID) == nil {
 			h.NodeID = strings.ToLower(r.NodeID)
 		}
 		a.change.Hosts, attempt.Accessor = []Host{*h}, h.AgentAccessor

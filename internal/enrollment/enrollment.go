@@ -10,16 +10,12 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/state"
-	"lictor/raftstore"
 )
 
 //go:generate go tool msgp -o enrollment_gen.go -tests=false -io=false
 
-// Feature is the server feature that the tables and commands need.
+// Feature names enrollment in the error that Consul servers cause.
 const Feature = "enrollment"
-
-// isFinalized reports whether rows may have the fields that 0.6.0 would drop.
-func isFinalized(tx *state.Tx) bool { return raftstore.FinalizedFor(tx, "0.7.0") }
 
 // The roles of hosts and join tokens.
 const (

@@ -57,7 +57,7 @@ func IsEvicted(tx *state.Tx, node, id string) bool {
 // NeedsNodeID reports whether a host should renew, because a removal of its name has no effect until its node ID is recorded.
 func NeedsNodeID(tx *state.Tx, node string) bool {
 	h := FindHost(tx, node)
-	return h != nil && h.NodeID == "" && isFinalized(tx) && count(removalsOf(tx, node)) > 0
+	return h != nil && h.NodeID == "" && count(removalsOf(tx, node)) > 0
 }
 
 // Evictions returns the evictions that are in effect, newest first.

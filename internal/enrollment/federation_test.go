@@ -14,10 +14,9 @@ import (
 	"lictor/gossip"
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
-	"lictor/raftstore"
 )
 
-// A primary is a fixture that is finalized, with the WAN members that a test sets.
+// A primary is a fixture with the WAN members that a test sets.
 type primary struct {
 	*fixture
 	wan []gossip.Member
@@ -27,8 +26,6 @@ func inPrimary(t *testing.T, test func(p *primary)) {
 	inCluster(t, func(f *fixture) {
 		p := &primary{fixture: f}
 		f.cfg.WANServers = func() []gossip.Member { return p.wan }
-		f.refused(errOf(f.CreateToken(f.t.Context(), acl.AllowAll(), &TokenRequest{Role: RoleDatacenter, Datacenter: "dc2"})), "finalized")
-		must(f.cfg.Log.Apply(f.t.Context(), &raftstore.FinalizeUpgrade{Version: "0.7.0"}))
 		test(p)
 	})
 }

@@ -91,7 +91,7 @@ func newFixture(t *testing.T, founding *Founding) *fixture {
 	f, log := &fixture{t: t, pool: &fakePool{members: map[string]gossip.Member{}}, founding: founding}, newLog()
 	f.Service = New(Config{Log: log, Logger: slog.New(slog.NewTextHandler(&f.logged, nil)), Datacenter: "dc1", Domain: "consul.",
 		LAN: f.pool, Keyring: f.pool.keyring, BootstrapACLs: (&aclstore.Service{Log: log}).Initialize, Voters: func() int { return 1 },
-		RequireFeature: func(context.Context, string) error { return nil }, CheckAdoption: func(string) error { return nil },
+		CheckAdoption:   func(string) error { return nil },
 		PrepareEviction: func(context.Context, string, string) error { return nil }, Evict: func(context.Context) error { return nil },
 		Audit: func(a Attempt) { f.audited = append(f.audited, a) }})
 	if founding != nil {

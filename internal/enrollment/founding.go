@@ -63,9 +63,6 @@ func (s *Service) Found(ctx context.Context, f *Founding) error {
 			return err
 		}
 	}
-	if err := s.cfg.RequireFeature(ctx, Feature); err != nil {
-		return err
-	}
 	change, err := f.change(db.ReadUnwatched(), aclstore.Link{ID: policy.Policy.ID, Name: policy.Policy.Name})
 	if err == nil {
 		_, err = s.cfg.Log.Apply(ctx, change)

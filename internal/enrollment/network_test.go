@@ -8,7 +8,6 @@ import (
 
 	"lictor/gossip"
 	"lictor/internal/acl"
-	"lictor/raftstore"
 )
 
 const balancerAddress = "10.0.0.100"
@@ -90,8 +89,6 @@ func TestTokenReusesOnlyNamesOfItsClientsThatLeft(t *testing.T) {
 		create := func(role string) (CreatedToken, error) {
 			return f.CreateToken(f.t.Context(), acl.AllowAll(), &TokenRequest{Role: role, ReuseNames: true})
 		}
-		f.refused(errOf(create(RoleClient)), "finalize")
-		must(f.cfg.Log.Apply(f.t.Context(), &raftstore.FinalizeUpgrade{Version: "0.7.0"}))
 		f.refused(errOf(create(RoleServer)), "for clients")
 		reusing, other, plain := must(create(RoleClient)).Token, must(create(RoleClient)).Token, f.founding.ClientToken
 		const alive, left, failed, reaped = gossip.StatusAlive, gossip.StatusLeft, gossip.StatusFailed, gossip.StatusNone

@@ -26,9 +26,9 @@ func (c Carrier) Pause() (resume func()) {
 }
 
 // Carry replaces the rows of the snapshot in tx with the current ones. In a rebuild, it replaces only the servers.
-func (Carrier) Carry(tx, current *state.Tx) (features []string) {
+func (Carrier) Carry(tx, current *state.Tx) {
 	if ClusterOf(current) == nil {
-		return nil
+		return
 	}
 	c := *ClusterOf(current)
 	for _, t := range FederationOf(tx).replicationTokens(tx) {
@@ -57,10 +57,6 @@ func (Carrier) Carry(tx, current *state.Tx) (features []string) {
 		aclstore.ReplaceToken(tx, *t)
 	}
 	aclstore.KeepBootstrapped(tx, current)
-	if c.Federation != nil { // 0.6.0 would drop it
-		return []string{Feature, "v0.7.0"}
-	}
-	return []string{Feature}
 }
 
 // dropLostServers frees the names of the snapshot's servers. One that survived must not enroll by itself with its old Raft log.

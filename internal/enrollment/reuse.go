@@ -52,7 +52,7 @@ func (s *Service) planLeaves(tx *state.Tx) *Change {
 			reusing[t.ID] = true
 		}
 	}
-	if len(reusing) == 0 || !isFinalized(tx) {
+	if len(reusing) == 0 {
 		return nil
 	}
 	var changed []Host

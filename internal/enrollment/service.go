@@ -43,7 +43,6 @@ type Config struct {
 	Node               string // this server's name
 	LAN                Pool
 	Keyring            func(context.Context, acl.Authorizer, *gossip.KeyringRequest) ([]gossip.KeyringResponse, error)
-	RequireFeature     func(ctx context.Context, name string) error
 	BootstrapACLs      func(ctx context.Context, secret string) error
 	CheckAdoption      func(root string) error // returns why this cluster cannot adopt enrollment with that CA
 	Voters             func() int
@@ -126,9 +125,6 @@ func (s *Service) write(ctx context.Context, mode lockMode, plan func(*state.Tx)
 		tx := s.cfg.Log.DB().ReadUnwatched()
 		change, err := plan(tx)
 		if err != nil || change == nil {
-			return err
-		}
-		if err := s.cfg.RequireFeature(ctx, Feature); err != nil {
 			return err
 		}
 		change.Version = version(tx)

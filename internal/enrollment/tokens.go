@@ -29,9 +29,6 @@ func (s *Service) CreateToken(ctx context.Context, az acl.Authorizer, r *TokenRe
 		if err := c.Authority.checkNames(r); err != nil {
 			return nil, err
 		}
-		if r.ReuseNames && !isFinalized(tx) {
-			return nil, rpc.Errorf(rpc.Invalid, "reusing names needs a finalized upgrade to 0.7.0: run lictor operator upgrade finalize")
-		}
 		token, err := c.Authority.newJoinToken(r.Role)
 		if err != nil {
 			return nil, err

@@ -13,9 +13,6 @@ import (
 //msgp:timezone utc
 //go:generate go tool msgp -o peering_gen.go -tests=false -io=false
 
-// Feature is the server feature that covers the peering commands and tables.
-const Feature = "peering"
-
 // States of a peering.
 const (
 	Pending      = "PENDING"      // the acceptor has not had a stream yet

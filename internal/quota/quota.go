@@ -14,9 +14,6 @@ import (
 
 //go:generate go tool msgp -o quota_gen.go -tests=false -io=false
 
-// Feature is the server feature that quotas require.
-const Feature = "quota"
-
 // The values of Quota.Mode.
 const (
 	Enforce = "enforce"

@@ -46,24 +46,6 @@ func TestOnlyAnotherKnownOriginStopsReplication(t *testing.T) {
 	}
 }
 
-func TestOriginIsWrittenOnceAndOnlyAfterFinalization(t *testing.T) {
-	withPair(t, func(p *pair) {
-		finalized := false
-		p.guard.Enabled = func(*state.Tx) bool { return finalized }
-		written := func(origin *Origin) uint64 {
-			p.check(p.guard.Check(p.Context(), primarySource, origin))
-			return p.secondary.DB().Read().Changed(origins.Name())
-		}
-		if written(&Origin{Cluster: "a"})+written(nil)+written(&Origin{Cluster: "b"}) != 0 {
-			t.Error("an origin was written before the finalization")
-		}
-		finalized = true
-		if first := written(&Origin{Cluster: "b"}); first == 0 || written(&Origin{Cluster: "b"}) != first {
-			t.Error("the origin was not written exactly once")
-		}
-	})
-}
-
 func TestOperatorAcceptsOnlyTheRefusedOrigin(t *testing.T) {
 	withPair(t, func(p *pair) {
 		p.origin = &Origin{Cluster: "a"}

@@ -93,7 +93,6 @@ func (c *clientConn) call(ctx context.Context, h *requestHeader, args []byte) ([
 	if err := h.setTimeout(ctx); err != nil {
 		return nil, err
 	}
-	h.version = c.link.frames.version
 	pending := c.pool.freeCalls.Get().(*pendingCall)
 	id, sequential, err := c.register(pending)
 	if err != nil {
@@ -311,7 +310,7 @@ func (c *clientConn) decodeFailure(f frame) (callErr, protocolErr error) {
 	if f.kind == kindRefuse {
 		return &ConnError{Target: c.entry.target, Err: errRefused}, nil
 	}
-	return decodeWireError(f.payload, c.link.frames.version, c.pool.config.Sentinels)
+	return decodeWireError(f.payload, c.pool.config.Sentinels)
 }
 
 // finish wakes the caller with the call's result.

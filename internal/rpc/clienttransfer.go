@@ -51,7 +51,6 @@ func (c *clientTransfer) run(ctx context.Context) error {
 	if err != nil {
 		return &ConnError{Target: c.target, Err: err}
 	}
-	c.header.version = frames.version
 	c.bulk = newBulkConn(conn, frames, c.pool.config.Keepalive)
 	closeConn := func() { conn.Close() }
 	defer context.AfterFunc(ctx, closeConn)()
@@ -127,7 +126,7 @@ func (c *clientTransfer) receive() error {
 		case kindEnd:
 			return nil
 		case kindError:
-			remote, err := decodeWireError(f.payload, c.header.version, c.pool.config.Sentinels)
+			remote, err := decodeWireError(f.payload, c.pool.config.Sentinels)
 			if err != nil {
 				return &ConnError{Target: c.target, Sent: true, Err: err}
 			}

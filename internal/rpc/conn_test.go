@@ -575,7 +575,7 @@ func (p *pair) listenWithoutReading(address string) *[]net.Conn {
 			}
 			conns = append(conns, conn)
 			_, _ = io.ReadFull(conn, make([]byte, 2+16))
-			_, _ = conn.Write(frame(1, 0, 0, 0, 1, 0, 1))
+			_, _ = conn.Write(helloFrame)
 		}
 	}()
 	p.Cleanup(func() { l.Close() })

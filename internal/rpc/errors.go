@@ -45,7 +45,7 @@ var (
 	errClosed   = errors.New("connection closed")
 )
 
-// A wireError is an error as encoded in an error frame. legacy.go has the layout for peers before versionReason.
+// A wireError is an error as encoded in an error frame.
 //
 //	0        1             +1                   +1                   +4
 //	+--------+--- ... ---+--------+--- ... ---+--------+--- ... ---+----------+--- ... ---+
@@ -57,7 +57,6 @@ type wireError struct {
 	subject string
 	wait    time.Duration // see RetryAfter
 	text    string
-	cause   string // only before versionReason
 }
 
 // A longer text is truncated.
@@ -69,7 +68,7 @@ func newWireError(err error) wireError {
 	coded, hasCode := errors.AsType[codedError](err)
 	switch {
 	case hasCode:
-		e.code, e.cause = Code(coded.ErrorCode()), coded.Error()
+		e.code = Code(coded.ErrorCode())
 	case errors.Is(err, context.DeadlineExceeded):
 		e.code = Deadline
 	case errors.Is(err, context.Canceled):
@@ -78,20 +77,16 @@ func newWireError(err error) wireError {
 	return e
 }
 
-// append encodes the error for a peer whose newest protocol version is given.
-func (e *wireError) append(b []byte, version uint16) []byte {
+// append encodes the error.
+func (e *wireError) append(b []byte) []byte {
 	code := e.code
 	if len(code) > math.MaxUint8 {
 		code = Internal
 	}
 	b = appendShortString(b, string(code))
-	if version < versionReason {
-		b = e.appendCause(b)
-	} else {
-		b = appendShortString(b, string(e.reason))
-		b = appendShortString(b, e.subject)
-		b = binary.BigEndian.AppendUint32(b, uint32(e.wait/time.Second))
-	}
+	b = appendShortString(b, string(e.reason))
+	b = appendShortString(b, e.subject)
+	b = binary.BigEndian.AppendUint32(b, uint32(e.wait/time.Second))
 	return append(b, shorten.Text(e.text, maxText)...)
 }
 
@@ -101,17 +96,12 @@ func appendShortString(b []byte, s string) []byte {
 	return append(append(b, byte(len(s))), s...)
 }
 
-func parseWireError(b []byte, version uint16) (e wireError, err error) {
+func parseWireError(b []byte) (e wireError, err error) {
 	code, b, err := cutString(b, 1)
 	if err != nil {
 		return e, err
 	}
 	e.code = cmp.Or(Code(code), Internal)
-	if version < versionReason {
-		e.cause, b, err = cutString(b, 2)
-		e.text = string(b)
-		return e, err
-	}
 	kind, b, err := cutString(b, 1)
 	if err != nil {
 		return e, err
@@ -129,13 +119,10 @@ func parseWireError(b []byte, version uint16) (e wireError, err error) {
 }
 
 // decodeWireError returns the call's error from the payload of an error frame, or protocolErr if the payload is malformed.
-func decodeWireError(payload []byte, version uint16, sentinels []error) (callErr, protocolErr error) {
-	e, err := parseWireError(payload, version)
+func decodeWireError(payload []byte, sentinels []error) (callErr, protocolErr error) {
+	e, err := parseWireError(payload)
 	if err != nil {
 		return nil, err
-	}
-	if version < versionReason {
-		e.inferReason(sentinels)
 	}
 	return WithRetryAfter(e.toError(sentinels), e.wait), nil
 }

@@ -79,7 +79,6 @@ type frameReader struct {
 	start, end int  // bounds of the unconsumed bytes in buffer
 	filled     bool // the last read filled the buffer
 	onRead     func()
-	version    uint16 // the newest that the peer supports; set by the handshake
 }
 
 func newFrameReader(src io.Reader) *frameReader {

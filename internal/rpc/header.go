@@ -11,11 +11,7 @@ import (
 // The range of supported protocol versions. Both sides send theirs and use the newest that they share.
 const (
 	versionNewest uint16 = 4
-	versionRepeat uint16 = 4 // the first whose request header has Header.Repeat
-	versionReason uint16 = 3 // the first whose error frame has a reason
-	versionAgent  uint16 = 3 // the first whose request header has Header.Agent and Header.Diagnosis
-	versionCaller uint16 = 2 // the first whose request header has a source and a note
-	versionOldest uint16 = 1
+	versionOldest uint16 = 4
 )
 
 // hello returns the first frame of each side. A client agent adds its node name. Later versions may append to the payload.
@@ -53,9 +49,6 @@ func checkHello(f frame) error {
 	return nil
 }
 
-// newestVersion returns the newest version that the sender of a valid hello frame supports.
-func newestVersion(hello frame) uint16 { return binary.BigEndian.Uint16(hello.payload) }
-
 // A requestHeader precedes the arguments of a call.
 //
 //	0              8        12      13       14                +1                +2
@@ -71,7 +64,6 @@ type requestHeader struct {
 	method  string
 	timeout time.Duration
 	window  uint32
-	version uint16 // the newest that the receiver supports; not sent
 }
 
 const (
@@ -108,7 +100,7 @@ func (h *requestHeader) check() error {
 
 // hasCaller reports whether the source and the note are sent.
 func (h *requestHeader) hasCaller() bool {
-	return h.version >= versionCaller && (h.Source != "" || h.Note != "")
+	return h.Source != "" || h.Note != ""
 }
 
 func (h *requestHeader) size() int {
@@ -129,13 +121,13 @@ func (h *requestHeader) append(b []byte) []byte {
 	if h.hasCaller() {
 		flags |= flagCaller
 	}
-	if h.Agent && h.version >= versionAgent {
+	if h.Agent {
 		flags |= flagAgent
 	}
-	if h.Diagnosis && h.version >= versionAgent {
+	if h.Diagnosis {
 		flags |= flagDiagnosis
 	}
-	if h.Repeat && h.version >= versionRepeat {
+	if h.Repeat {
 		flags |= flagRepeat
 	}
 	b = append(append(b, flags, byte(len(h.method))), h.method...)

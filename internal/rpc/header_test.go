@@ -20,19 +20,13 @@ func TestHeaderFlagsRoundTripAndHopLimit(t *testing.T) {
 	}
 }
 
-func TestHeaderFieldsReachOnlyPeersThatKnowThem(t *testing.T) {
-	sent := Header{Token: "t", Hops: MaxHops, Source: "192.0.2.9", Note: "why"}
-	second := sent
-	sent.Agent, sent.Diagnosis = true, true
-	third := sent
-	sent.Repeat = true
-	for version, want := range map[uint16]Header{1: {Token: "t", Hops: MaxHops}, 2: second, 3: third, 4: sent} {
-		h := requestHeader{Header: sent, method: "A.B", version: version}
-		encoded := h.append(nil)
-		got, args, err := parseRequestHeader(append(encoded, 7))
-		if err != nil || got.Header != want || len(args) != 1 || len(encoded) != h.size() {
-			t.Errorf("version %d: got %+v, %v, %v", version, got, args, err)
-		}
+func TestHeaderKeepsEveryField(t *testing.T) {
+	sent := Header{Token: "t", Hops: MaxHops, Source: "192.0.2.9", Note: "why", Agent: true, Diagnosis: true, Repeat: true}
+	h := requestHeader{Header: sent, method: "A.B"}
+	encoded := h.append(nil)
+	got, args, err := parseRequestHeader(append(encoded, 7))
+	if err != nil || got.Header != sent || len(args) != 1 || len(encoded) != h.size() {
+		t.Errorf("got %+v, %v, %v", got, args, err)
 	}
 }
 

@@ -295,7 +295,6 @@ func clientHandshake(ctx context.Context, conn net.Conn, protocol byte, id, clie
 	if err := checkHello(f); err != nil {
 		return nil, err
 	}
-	frames.version = newestVersion(f)
 	return frames, conn.SetDeadline(time.Time{})
 }
 

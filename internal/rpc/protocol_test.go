@@ -42,7 +42,7 @@ func frame(kind, flags byte, call uint64, payload ...byte) []byte {
 
 var (
 	preamble   = []byte{rpc.ProtocolCalls, 0}
-	helloFrame = frame(hello, 0, 0, 0, 1, 0, 1)
+	helloFrame = frame(hello, 0, 0, 0, 4, 0, 1) // as 0.12.0 sends it
 	noTimeout  = make([]byte, 8)
 )
 
@@ -73,10 +73,10 @@ func TestProtocolIsPinned(t *testing.T) {
 		timed := request(0, "KV.Get", "abc")
 		binary.BigEndian.PutUint64(timed, uint64(time.Second))
 		exchanges := []struct{ sent, want []byte }{
-			{join([]byte{2, 6}, []byte("server"), []byte{0, 4, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1}), []byte{0, 4, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 1}},
+			{join([]byte{2, 6}, []byte("server"), []byte{0, 4, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 1}), []byte{0, 4, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 4}},
 			{frame(2, 0, 7, timed...), frame(10, 0, 7, []byte("got abc")...)},
 			{join(frame(2, 1, 8, timed...), frame(5, 1, 8, 'd'), frame(5, 0, 8, 'e')), frame(10, 0, 8, []byte("got abcde")...)},
-			{frame(2, 0, 9, request(0, "Fail", "")...), frame(13, 0, 9, []byte("\x09not_found\x00\x07nothingnothing\nEOF")...)},
+			{frame(2, 0, 9, request(0, "Fail", "")...), frame(13, 0, 9, []byte("\x09not_found\x00\x00\x00\x00\x00\x01nothing\nEOF")...)},
 			{frame(3, 0, 10, request(100, "", "x")...), join(frame(11, 0, 10, 'x'), frame(12, 0, 10))},
 			{frame(8, 0, 0), frame(9, 0, 0)},
 		}
@@ -105,7 +105,7 @@ func TestServerClosesOnInvalidFrames(t *testing.T) {
 		"a short hello":             join(preamble, frame(hello, 0, 0, 0, 1, 0)),
 		"a fragmented hello":        join(preamble, frame(hello, 1, 0, 0, 1, 0, 1)),
 		"a version too new":         join(preamble, frame(hello, 0, 0, 0, 9, 0, 5)),
-		"a version too old":         join(preamble, frame(hello, 0, 0, 0, 0, 0, 0)),
+		"a version too old":         join(preamble, frame(hello, 0, 0, 0, 3, 0, 1)),
 		"a second hello":            join(open, helloFrame),
 		"an oversized frame":        join(open, []byte{0xff, 0xf5, call, 0}, make([]byte, 70000)),
 		"an unknown kind":           join(open, frame(99, 0, 1)),
@@ -181,7 +181,7 @@ func TestServerIgnoresLateFrames(t *testing.T) {
 		if _, err := conn.Write(late); err != nil {
 			p.Fatal(err)
 		}
-		want := join(frame(hello, 0, 0, 0, 4, 0, 1), frame(reply, 0, 7, 'x'))
+		want := join(frame(hello, 0, 0, 0, 4, 0, 4), frame(reply, 0, 7, 'x'))
 		got := make([]byte, len(want))
 		if _, err := io.ReadFull(conn, got); err != nil || !bytes.Equal(got, want) {
 			p.Errorf("%q, %v", got, err)
@@ -290,7 +290,7 @@ func TestClientClosesOnInvalidFrames(t *testing.T) {
 func TestInvalidHello(t *testing.T) {
 	for name, text := range map[string][]byte{
 		"none": nil, "half": helloFrame[:8], "wrong kind": frame(reply, 0, 1), "truncated": frame(hello, 0, 0, 0, 1), "HTTP": []byte("HTTP/1.1 400 Bad Request\r\n\r\n"),
-		"too new": frame(hello, 0, 0, 0, 9, 0, 5), "too old": frame(hello, 0, 0, 0, 0, 0, 0),
+		"too new": frame(hello, 0, 0, 0, 9, 0, 5), "too old": frame(hello, 0, 0, 0, 3, 0, 1),
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -110,7 +110,7 @@ func (call *serverCall) respond(reply []byte, err error, sequential bool) {
 	switch {
 	case err != nil:
 		e := newWireError(err)
-		f.kind, f.payload = kindError, e.append(nil, call.conn.link.frames.version)
+		f.kind, f.payload = kindError, e.append(nil)
 	case call.stream != nil:
 		f.kind = kindEnd
 	}

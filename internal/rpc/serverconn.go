@@ -90,7 +90,7 @@ func serverHandshake(conn net.Conn, frames *frameReader, timeout time.Duration, 
 	if err := checkHello(f); err != nil {
 		return err
 	}
-	*clientName, frames.version = clientNameOf(f), newestVersion(f)
+	*clientName = clientNameOf(f)
 	return conn.SetDeadline(time.Time{})
 }
 
@@ -294,7 +294,7 @@ func (c *serverConn) addArgsLocked(call *serverCall, args []byte, more bool) err
 // reject fails a call that exceeds a limit, without executing it.
 func (c *serverConn) reject(id uint64, text string) error {
 	f := wireError{code: Limited, text: text}
-	return c.link.queue.sendControl(kindError, id, f.append(nil, c.link.frames.version))
+	return c.link.queue.sendControl(kindError, id, f.append(nil))
 }
 
 func (c *serverConn) receiveCredit(f frame) error {

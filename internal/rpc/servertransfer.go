@@ -161,5 +161,5 @@ func (c *serverTransfer) sendResult(err error) error {
 		return c.bulk.send(kindEnd, false, nil)
 	}
 	f := newWireError(err)
-	return c.bulk.send(kindError, false, f.append(nil, c.bulk.frames.version))
+	return c.bulk.send(kindError, false, f.append(nil))
 }

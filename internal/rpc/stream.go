@@ -36,7 +36,6 @@ func (c *clientConn) stream(ctx context.Context, h *requestHeader, args []byte) 
 	if err := h.setTimeout(ctx); err != nil {
 		return nil, err
 	}
-	h.version = c.link.frames.version
 	s := &Stream{conn: c, arrived: make(chan struct{}, 1), credit: int64(h.window)}
 	var err error
 	if s.id, _, err = c.register(&pendingCall{stream: s}); err != nil {

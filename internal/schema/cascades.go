@@ -10,10 +10,6 @@ import (
 	"lictor/raftstore"
 )
 
-// TxnCleanupFeature is the server feature with which a transaction that removes the check of a cluster registration also deletes
-// its definition. It starts with the finalization for txnCleanupRelease.
-const TxnCleanupFeature = "txn-cleanup"
-
 const txnCleanupRelease = "0.4.0"
 
 // cascades lists the handlers of in-transaction events. Their order does not matter.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"lictor/catalog"
 	"lictor/catalog/coordinate"
@@ -36,7 +35,7 @@ func newImporters(authority *ca.Importer, intentions *configentry.IntentionImpor
 		consulsnap.Tombstone:       kv.ImportTombstone,
 		consulsnap.Coordinates:     coordinate.Import,
 		consulsnap.Autopilot:       autopilot.Import,
-		consulsnap.PreparedQuery:   importPreparedQuery,
+		consulsnap.PreparedQuery:   preparedquery.Import,
 		consulsnap.Policy:          aclstore.ImportPolicy,
 		consulsnap.Role:            aclstore.ImportRole,
 		consulsnap.Token:           aclstore.ImportToken,
@@ -59,7 +58,7 @@ func newImporters(authority *ca.Importer, intentions *configentry.IntentionImpor
 	}
 }
 
-// importRegistration imports a node, service or check. Named ports and session checks require their server features.
+// importRegistration imports a node, service or check.
 func importRegistration(tx *state.Tx, f consulsnap.Fields) error {
 	// Consul 1.16 stores a service with neither ID nor name. No lookup finds it, and no check can refer to it.
 	if s := f.Struct("Service"); s != nil && s.String("ID") == "" && s.String("Service") == "" {
@@ -67,12 +66,6 @@ func importRegistration(tx *state.Tx, f consulsnap.Fields) error {
 	}
 	if err := catalog.Import(tx, f); err != nil {
 		return err
-	}
-	if ports, _ := f.Struct("Service")["Ports"].([]any); len(ports) > 0 {
-		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: catalog.PortsFeature})
-	}
-	if f.Struct("Check").Struct("Definition").String("SessionName") != "" {
-		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: catalog.SessionChecksFeature})
 	}
 	if s := f.Struct("Service"); routesByPortName(s.Struct("Proxy")) {
 		return fmt.Errorf("%w proxy %q on node %q: dropped LocalServicePorts or an upstream's DestinationPort",
@@ -85,18 +78,6 @@ func importRegistration(tx *state.Tx, f consulsnap.Fields) error {
 func routesByPortName(proxy consulsnap.Fields) bool {
 	return len(proxy.Structs("LocalServicePorts")) > 0 ||
 		slices.ContainsFunc(proxy.Structs("Upstreams"), func(u consulsnap.Fields) bool { return u.String("DestinationPort") != "" })
-}
-
-// importPreparedQuery imports a prepared query. A template with conditions requires its server feature.
-func importPreparedQuery(tx *state.Tx, f consulsnap.Fields) error {
-	if err := preparedquery.Import(tx, f); err != nil {
-		return err
-	}
-	if !preparedquery.Queries.Get(tx, strings.ToLower(f.String("ID"))).UsesConditions() {
-		return nil
-	}
-	_, err := (&raftstore.RequireRelease{Feature: preparedquery.ConditionsFeature, Release: "0.4.0"}).Apply(tx)
-	return err
 }
 
 // importConsul implements raftstore.Schema.Import.
@@ -142,25 +123,21 @@ func importConsul(tx, current *state.Tx, in *consulsnap.Reader) (*raftstore.Impo
 	if err := report.warn(consulsnap.ConnectCA, nil, authority.Finish(tx, current)); err != nil {
 		return nil, err
 	}
-	if err := requireCAFeature(tx); err != nil {
-		return nil, err
-	}
+	markSharedCA(tx)
 	report.indexes.finish(tx)
 	return &report.Imported, nil
 }
 
-// requireCAFeature requires the server feature for Vault, or for a built-in intermediate.
-func requireCAFeature(tx *state.Tx) error {
+// markSharedCA records that the built-in provider has an intermediate from another datacenter.
+func markSharedCA(tx *state.Tx) {
 	for authority := range ca.AuthorityTable.All(tx) {
 		if authority.Provider == ca.VaultProvider {
-			_, err := (&raftstore.RequireRelease{Feature: ca.VaultFeature, Release: "0.4.0"}).Apply(tx)
-			return err
+			return
 		}
 	}
 	if issuer, err := ca.ActiveIssuer(tx); err == nil && issuer.Intermediate != "" {
 		raftstore.RequiredFeatures.Insert(tx, &raftstore.RequireFeature{Name: ca.Feature})
 	}
-	return nil
 }
 
 func importRow(report *importReport, tx *state.Tx, row *consulsnap.Row, importer rowImporter) error {

@@ -22,7 +22,6 @@ import (
 	"lictor/internal/snapshot"
 	"lictor/internal/snapshot/consulsnap"
 	"lictor/internal/state"
-	"lictor/raftstore"
 )
 
 type savedFields = map[string]any
@@ -90,9 +89,6 @@ func TestImportNamedPorts(t *testing.T) {
 	if i := catalog.FindInstance(tx, "n", "web"); i.Port != 80 || len(i.Ports) != 1 {
 		t.Errorf("imported %+v", i)
 	}
-	if raftstore.RequiredFeatures.Get(tx, catalog.PortsFeature) == nil {
-		t.Error("the server feature is not required")
-	}
 }
 
 func TestImportOfExternalCAKeepsTrustDomainAndRoot(t *testing.T) {
@@ -153,9 +149,6 @@ func TestImportKeepsVaultAsProvider(t *testing.T) {
 		shown, authority := slices.Collect(ca.SettingsTable.All(tx))[0].Written, slices.Collect(ca.AuthorityTable.All(tx))[0]
 		if !strings.Contains(shown, "vault.test") || strings.Contains(shown+warnings, "s3cret") || !strings.Contains(authority.Credentials, "s3cret") {
 			t.Errorf("%v: shown %s, stored %+v", tc.config, shown, authority)
-		}
-		if raftstore.RequiredFeatures.Get(tx, ca.VaultFeature) == nil {
-			t.Error("the server feature is not required")
 		}
 	}
 }
@@ -315,7 +308,7 @@ func TestImportSessionCheck(t *testing.T) {
 	check := savedFields{"Node": "n", "CheckID": "alive", "Type": "session", "Definition": savedFields{"SessionName": "monitor"}}
 	tx, _ := importSaved(t, savedRow{consulsnap.Register, savedFields{"Node": "n"}},
 		savedRow{consulsnap.Register, savedFields{"Node": "n", "Check": check}})
-	if len(catalog.SessionChecks(tx, "n", "monitor")) != 1 || raftstore.RequiredFeatures.Get(tx, catalog.SessionChecksFeature) == nil {
-		t.Errorf("the server feature is not required, or the check is incomplete: %+v", catalog.FindCheck(tx, "n", "alive"))
+	if len(catalog.SessionChecks(tx, "n", "monitor")) != 1 {
+		t.Errorf("the check is incomplete: %+v", catalog.FindCheck(tx, "n", "alive"))
 	}
 }

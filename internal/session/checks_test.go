@@ -1,19 +1,17 @@
 package session_test
 
 import (
-	"context"
 	"testing"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
-	"lictor/internal/rpc"
 	"lictor/internal/session"
 )
 
-// registerSessionCheck registers the check "alive" through the catalog service. unsupported is the feature gate's error.
-func (c *cluster) registerSessionCheck(t *testing.T, unsupported error) {
+// registerSessionCheck registers the check "alive" through the catalog service.
+func (c *cluster) registerSessionCheck(t *testing.T) {
 	t.Helper()
-	s := &catalog.Service{Log: c, RequireFeature: func(context.Context, string) error { return unsupported }}
+	s := &catalog.Service{Log: c}
 	_, err := s.Register(t.Context(), acl.AllowAll(), &catalog.Register{Node: "n1", Address: "10.0.0.1",
 		Check: &catalog.Check{CheckID: "alive", ServiceID: "web", Type: catalog.TypeSession, Definition: catalog.CheckTarget{SessionName: "monitor"}}})
 	if err != nil {
@@ -39,7 +37,7 @@ func (c *cluster) wantNotCreated(t *testing.T, name string) {
 
 func TestCheckFollowsSession(t *testing.T) {
 	c := newCluster(t)
-	c.registerSessionCheck(t, nil)
+	c.registerSessionCheck(t)
 	c.wantNotCreated(t, "Monitor")
 
 	first := c.create(t, session.Session{Name: "monitor", NodeChecks: []string{"alive"}})
@@ -60,12 +58,4 @@ func TestCheckFollowsSession(t *testing.T) {
 	if got := catalog.FindCheck(c.DB().Read(), "n1", "alive"); got != nil {
 		t.Errorf("invalidating the session restored a removed check: %+v", got)
 	}
-}
-
-// Servers without the feature store no SessionName, and must reach the same result for each command.
-func TestSessionCheckWithOldServers(t *testing.T) {
-	c := newCluster(t)
-	c.registerSessionCheck(t, rpc.Errorf(rpc.Invalid, "a server does not support it"))
-	c.wantNotCreated(t, "monitor")
-	c.wantNotCreated(t, "")
 }

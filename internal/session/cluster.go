@@ -13,10 +13,7 @@ import (
 
 // Cluster describes the node of cluster registrations; see catalog/clusterreg.
 type Cluster struct {
-	Node    string
-	Feature string // the server feature that storing Session.Agent needs
-	// RequireFeature fails with rpc.Invalid while a server feature is unavailable.
-	RequireFeature func(ctx context.Context, name string) error
+	Node string
 }
 
 // Allows reports whether a token has the access to the session.
@@ -52,15 +49,7 @@ func (c *Cluster) place(ctx context.Context, tx *state.Tx, az acl.Authorizer, s 
 		return rpc.Errorf(rpc.Invalid, "A session cannot depend on both check %q of node %s and check %q of a cluster registration: "+
 			"name only one of them", ofAgent, s.Node, ofCluster)
 	}
-	switch err := c.RequireFeature(ctx, c.Feature); {
-	case err == nil:
-		s.Agent = s.Node
-	case rpc.CodeOf(err) != rpc.Invalid:
-		return err
-	case !az.Allow(acl.Session, c.Node, acl.Write):
-		return rpc.Errorf(rpc.PermissionDenied, "Permission denied: until the upgrade is finalized, a session on check %q needs "+
-			"session:write on the node %s", ofCluster, c.Node)
-	}
+	s.Agent = s.Node
 	s.Node = c.Node
 	s.NodeChecks = slices.DeleteFunc(slices.Clone(s.NodeChecks), isSerfHealth)
 	s.Checks = slices.DeleteFunc(slices.Clone(s.Checks), isSerfHealth)

@@ -59,19 +59,6 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 	if errs := s.validateAndAuthorize(az, *ops); errs != nil {
 		return Response{Errors: errs}, nil
 	}
-	for _, op := range *ops {
-		if op.Service != nil && (op.Service.Verb == Set || op.Service.Verb == CAS) {
-			s.Catalog.DropUnsupported(&op.Service.Service)
-			if err := s.Catalog.RequirePortsSupport(ctx, &op.Service.Service); err != nil {
-				return Response{}, err
-			}
-		}
-		if op.Check != nil && (op.Check.Verb == Set || op.Check.Verb == CAS) {
-			if err := s.Catalog.RequireCheckFeatures(ctx, &op.Check.Check); err != nil {
-				return Response{}, err
-			}
-		}
-	}
 	for {
 		seen, errs := s.checkLockDelays(*ops)
 		if errs != nil {

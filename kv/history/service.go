@@ -24,10 +24,6 @@ const Feature = "kv-history"
 // UndoFeature is the automatic server feature of authors, notes, held revisions and the rollback of a prefix.
 const UndoFeature = "kv-undo"
 
-// BoundsFeature is the automatic server feature of TTLs and locks in revisions, held overwrites, and the bounds on held
-// revisions, rollbacks and tombstones.
-const BoundsFeature = "kv-bounds"
-
 // The defaults of a setting.
 const (
 	DefaultMaxRevisions = 20
@@ -96,37 +92,23 @@ func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Se
 	return true, s.startFeatures(ctx)
 }
 
-// hasFeature requires an automatic server feature and reports whether it is available.
-func (s *Service) hasFeature(ctx context.Context, name string) (bool, error) {
-	err := s.RequireFeature(ctx, name)
-	if err != nil && rpc.CodeOf(err) == rpc.Invalid {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // startFeatures starts the automatic features that a setting or a KV quota needs, if they are available.
 func (s *Service) startFeatures(ctx context.Context) error {
 	tx := s.Log.DB().ReadUnwatched()
 	if revision.AwaitsUndo(tx) {
-		if err := s.start(ctx, UndoFeature, &StartUndo{time.Now().UnixNano()}); err != nil {
+		if err := s.RequireFeature(ctx, UndoFeature); err != nil { // its row turns authors and notes on
+			return err
+		}
+		if _, err := s.apply(ctx, &StartUndo{time.Now().UnixNano()}); err != nil {
 			return err
 		}
 	}
 	needsBounds := revision.Enabled(s.Log.DB()) || quota.Keys.Active(tx)
 	if needsBounds && !revision.Bounded(tx) {
-		return s.start(ctx, BoundsFeature, &StartBounds{})
+		_, err := s.apply(ctx, &StartBounds{})
+		return err
 	}
 	return nil
-}
-
-// start applies the first command of a feature, if the feature is available.
-func (s *Service) start(ctx context.Context, feature string, cmd state.Command) error {
-	available, err := s.hasFeature(ctx, feature)
-	if available {
-		_, err = s.apply(ctx, cmd)
-	}
-	return err
 }
 
 // Upgrade starts the automatic features that have become available or necessary. Only the leader calls it.
@@ -219,11 +201,7 @@ func (s *Service) Rollback(ctx context.Context, az acl.Authorizer, c *Rollback) 
 	if !revision.Enabled(s.Log.DB()) {
 		return false, ErrNoRevision(c.Key, c.Revision)
 	}
-	hasUndo, err := s.hasFeature(ctx, UndoFeature)
-	if err != nil {
-		return false, err
-	}
-	c.KeepLock, c.NoQuota = hasUndo, s.exemptsFromQuota(az)
+	c.KeepLock, c.NoQuota = true, s.exemptsFromQuota(az)
 	return s.apply(ctx, c)
 }
 

@@ -35,8 +35,7 @@ var errUnsupported = errors.New("a process cannot replace itself on Windows: set
 
 // A Binary is the file at the path from which this process was started. Its methods must not be called concurrently.
 type Binary struct {
-	path         string
-	readsHandoff bool // set by Check
+	path string
 }
 
 // Installed must be called at startup, before an upgrade replaces the file. It does not resolve symbolic links, because an
@@ -64,29 +63,16 @@ func (b *Binary) Check(ctx context.Context, flags []config.FlagValue, loaded *co
 	if err != nil {
 		return fmt.Errorf("cannot run %s: %w", b.path, err)
 	}
-	if !hasEntry(help, "agent") {
-		return fmt.Errorf("%s is not a Lictor binary", b.path)
+	if !hasEntry(help, "restart") {
+		return fmt.Errorf("%s is not a Lictor binary that can restart in place", b.path)
 	}
-	b.readsHandoff = hasEntry(help, "restart")
-	if text, _ := json.Marshal(h); len(h.Tokens) > 0 && (!b.readsHandoff || len(text) > maxHandoff) {
+	if text, _ := json.Marshal(h); len(h.Tokens) > 0 && len(text) > maxHandoff {
 		return fmt.Errorf("the tokens that were set through the API cannot be passed to %s: put them in acl.tokens and run lictor reload", b.path)
 	}
 	if err := b.checkFlags(ctx, flags); err != nil {
 		return err
 	}
 	return b.checkConfig(ctx, loaded, filepath.Join(h.DataDir, "restart-flags"))
-}
-
-// CheckDataDir fails, after a successful Check, if the binary would not find the agent's data. Releases without a handoff also
-// predate adopted directories: they would refuse Consul's files or, without those, start empty.
-func (b *Binary) CheckDataDir(load func() (*config.Loaded, error)) error {
-	if b.readsHandoff {
-		return nil
-	}
-	if next, err := load(); err == nil && next.Config.Node.Adopted {
-		return fmt.Errorf("%s predates 0.6.0 and cannot use a directory that was adopted from Consul: set data_dir to %s first", b.path, next.Config.DataDir())
-	}
-	return nil
 }
 
 // hasEntry reports whether a help text has an entry for a command or flag.
@@ -136,10 +122,7 @@ func (b *Binary) run(ctx context.Context, args ...string) (string, error) {
 
 // Exec replaces the process after a successful Check. It returns only if that fails.
 func (b *Binary) Exec(h *agent.Handoff) error {
-	var handoff []byte
-	if b.readsHandoff { // an older release would leave the pipe open for its script checks
-		handoff, _ = json.Marshal(h) // strings and booleans cannot fail
-	}
+	handoff, _ := json.Marshal(h) // strings and booleans cannot fail
 	return fmt.Errorf("failed to execute %s: %w", b.path, replaceProcess(b.path, handoff))
 }
 

@@ -43,9 +43,6 @@ func fromIntentions(all []*configentry.Intention) []*configentry.Intention {
 }
 
 func changeIntention(ctx context.Context, c *call, change *configentry.ChangeIntention) (bool, error) {
-	if change.Verb == configentry.CreateIntention { // only releases without CreateIntentionMethod send this
-		return false, c.needsLictor("creating an intention through an agent of Lictor 0.2.0 or older")
-	}
 	if change.ID == "" && !c.has(consulversion.ConfigIntentions) { // such a server changes intentions only by ID
 		i, err := change.Intention()
 		if err != nil {

@@ -242,15 +242,6 @@ func (p *Pool) Ping(ctx context.Context, t rpc.Target) error {
 	return ctx.Err()
 }
 
-// Probe reports whether a server speaks Consul's protocol. It leaves no connection open.
-func (p *Pool) Probe(ctx context.Context, t rpc.Target) bool {
-	mux, err := p.connect(ctx, t)
-	if err == nil {
-		mux.Close()
-	}
-	return err == nil
-}
-
 // Session returns a context that ends with the connection to a server. It connects if necessary.
 func (p *Pool) Session(ctx context.Context, t rpc.Target) (context.Context, error) {
 	s, err := p.acquire(ctx, t, false)

@@ -42,6 +42,7 @@ var procedures = map[Code]struct{ title, target string }{
 	"certificate_invalid":  {"what expires", "rotation.md#what-expires"},
 	"certificate_expiring": {"what expires", "rotation.md#what-expires"},
 	"address_unusable":     {"the advertise address", "deployment.md#advertise-address"},
+	"unsupported_release":  {"supported releases", "upgrade.md#supported-releases"},
 	"join_failed":          {"an agent does not join", "troubleshooting.md#an-agent-does-not-join"},
 	"wan_join_failed":      {"failures between datacenters", "datacenters.md#failures"},
 	"clock_skew":           {"a clock was ahead", "runbook.md#a-clock-was-ahead"},

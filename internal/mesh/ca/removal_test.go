@@ -17,6 +17,7 @@ const year = 8760 * time.Hour
 
 // A pruner changes a datacenter's CA as a server does.
 type pruner struct {
+	unrecorded bool // change the settings without recording the roots' use, as in old data
 	*datacenter
 	*ca.RootPruner
 	federated bool
@@ -25,12 +26,16 @@ type pruner struct {
 
 func newPruner(d *datacenter) *pruner {
 	p := &pruner{datacenter: d}
-	p.RootPruner = &ca.RootPruner{CA: d.ca, Supported: d.supported, Federated: func() bool { return p.federated }, Logger: slog.New(slog.DiscardHandler)}
+	p.RootPruner = &ca.RootPruner{CA: d.ca, Federated: func() bool { return p.federated }, Logger: slog.New(slog.DiscardHandler)}
 	return p
 }
 
 func (p *pruner) set(config string) error {
-	_, err := p.SetSettings(p.t.Context(), acl.AllowAll(), &ca.Change{Provider: "consul", Config: config})
+	set := p.SetSettings
+	if p.unrecorded {
+		set = p.CA.SetSettings
+	}
+	_, err := set(p.t.Context(), acl.AllowAll(), &ca.Change{Provider: "consul", Config: config})
 	return err
 }
 
@@ -76,10 +81,10 @@ func TestRemoveExpiredRoot(t *testing.T) {
 		wait    time.Duration
 		reason  string
 	}{
-		"default TTL":   {nil, func(*pruner) {}, 72 * time.Hour, "service and agent certificates may still be valid"},
-		"ca_config":     {map[string]any{"leaf_cert_ttl": "100h"}, func(*pruner) {}, 100 * time.Hour, "may still be valid"},
-		"secondaries":   {nil, func(p *pruner) { p.federated = true }, year, "secondary datacenters"},
-		"older release": {nil, func(p *pruner) { p.old.Store(true) }, year, "were not recorded"},
+		"default TTL":  {nil, func(*pruner) {}, 72 * time.Hour, "service and agent certificates may still be valid"},
+		"ca_config":    {map[string]any{"leaf_cert_ttl": "100h"}, func(*pruner) {}, 100 * time.Hour, "may still be valid"},
+		"secondaries":  {nil, func(p *pruner) { p.federated = true }, year, "secondary datacenters"},
+		"not recorded": {nil, func(p *pruner) { p.unrecorded = true }, year, "were not recorded"},
 		"TTL lowered": {nil, func(p *pruner) {
 			noError(p.t, p.set(`{"LeafCertTTL": "500h"}`))
 			noError(p.t, p.set(`{"LeafCertTTL": "1h"}`))
@@ -91,7 +96,6 @@ func TestRemoveExpiredRoot(t *testing.T) {
 				p.leaf()
 				c.prepare(p)
 				id := p.rotate()
-				p.old.Store(false)
 				p.recordRetirements()
 				time.Sleep(c.wait)
 				wantError(t, p.remove(id, false), c.reason)
@@ -138,9 +142,6 @@ func TestForcedRemovalReachesSecondaries(t *testing.T) {
 		primary.down.Store(true) // the secondary still signs under the second root when it is removed
 		second := primary.rotate()
 		wantError(t, primary.remove(second, true), first+" has cross-signed it")
-		primary.old.Store(true)
-		wantError(t, primary.remove(first, true), "old server")
-		primary.old.Store(false)
 		noError(t, primary.remove(first, true))
 		noError(t, primary.remove(second, true))
 		primary.down.Store(false)

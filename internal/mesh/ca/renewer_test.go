@@ -22,9 +22,9 @@ import (
 
 // A datacenter is a CA that also acts as the ca.PrimaryClient of others.
 type datacenter struct {
-	t                    *testing.T
-	ca                   *ca.Service
-	down, old, committed atomic.Bool // unreachable; has a server without the feature; has required the feature
+	t    *testing.T
+	ca   *ca.Service
+	down atomic.Bool // unreachable
 }
 
 func noError(t *testing.T, err error) {
@@ -38,10 +38,7 @@ func newDatacenter(t *testing.T, primary string) *datacenter {
 	log, err := state.NewLocal(1, ca.Tables()...)
 	noError(t, err)
 	d := &datacenter{t: t}
-	d.ca = &ca.Service{Log: log, Enabled: true, Primary: primary, RequireFeature: func(_ context.Context, name string) error {
-		d.committed.Store(!d.old.Load())
-		return d.supported(name)
-	}}
+	d.ca = &ca.Service{Log: log, Enabled: true, Primary: primary, RequireFeature: func(context.Context, string) error { return nil }}
 	return d
 }
 
@@ -51,13 +48,6 @@ func newPrimary(t *testing.T, config map[string]any) *datacenter {
 	noError(t, err)
 	noError(t, b.Ensure(t.Context(), d.ca.Log, time.Now()))
 	return d
-}
-
-func (d *datacenter) supported(string) error {
-	if d.old.Load() {
-		return errors.New("old server")
-	}
-	return nil
 }
 
 func (d *datacenter) Roots(ctx context.Context, minIndex uint64) (*ca.Roots, uint64, error) {
@@ -78,7 +68,7 @@ func (d *datacenter) SignIntermediate(ctx context.Context, r *ca.CSRRequest) (*c
 func (d *datacenter) follow(primary *datacenter) {
 	b, err := ca.ParseBootstrap(nil)
 	noError(d.t, err)
-	go (&ca.Renewer{CA: d.ca, Bootstrap: b, Primary: primary, Supported: d.supported, Logger: slog.New(slog.DiscardHandler)}).Run(d.t.Context())
+	go (&ca.Renewer{CA: d.ca, Bootstrap: b, Primary: primary, Logger: slog.New(slog.DiscardHandler)}).Run(d.t.Context())
 	time.Sleep(time.Minute)
 }
 
@@ -125,17 +115,7 @@ func TestMoveToPrimaryRoot(t *testing.T) {
 		primary.down.Store(true)
 		secondary.follow(primary)
 		ownRoots, ownLeaf := secondary.roots(), secondary.leaf()
-		primary.old.Store(true)
 		primary.down.Store(false)
-		time.Sleep(time.Minute)
-		secondary.old.Store(true)
-		primary.old.Store(false)
-		time.Sleep(time.Minute)
-		if verifyLeaf(secondary.leaf(), primary.roots()) == nil || primary.committed.Load() || secondary.committed.Load() {
-			t.Fatal("moved before both datacenters supported it")
-		}
-
-		secondary.old.Store(false)
 		time.Sleep(time.Minute)
 		leaf, err := secondary.sign(ownRoots.TrustDomain) // an agent with outdated roots
 		noError(t, err)
@@ -172,7 +152,7 @@ func TestSecondaryAwaitsPrimary(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), d)
 			defer cancel()
 			logger := slog.New(slog.NewTextHandler(&log, nil))
-			(&ca.Renewer{CA: secondary.ca, Bootstrap: b, Primary: primary, Supported: secondary.supported, Logger: logger, Problems: problems,
+			(&ca.Renewer{CA: secondary.ca, Bootstrap: b, Primary: primary, Logger: logger, Problems: problems,
 				AwaitPrimary: true}).Run(ctx)
 			if got := problems.LastError(problem.CAFailed); got != "" {
 				t.Errorf("the problem remains: %s", got)
@@ -220,7 +200,7 @@ func TestPrimaryWithoutMeshIsNoProblem(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() {
-			(&ca.Renewer{CA: secondary.ca, Bootstrap: b, Primary: primary, Supported: secondary.supported, Problems: problems,
+			(&ca.Renewer{CA: secondary.ca, Bootstrap: b, Primary: primary, Problems: problems,
 				Logger: slog.New(slog.NewTextHandler(&log, nil))}).Run(ctx)
 		})
 		for _, down := range []bool{false, true, false} {

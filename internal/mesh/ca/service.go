@@ -50,8 +50,6 @@ type Service struct {
 	Primary string // the primary datacenter; empty in the primary itself
 	// RequireFeature fails unless every server supports a feature. Intermediates and Vault need it.
 	RequireFeature func(ctx context.Context, name string) error
-	// SupportsFeature is RequireFeature without keeping older servers out afterwards. Only Vault needs it.
-	SupportsFeature func(name string) error
 	// PrimaryCA signs a secondary datacenter's intermediate when its provider changes.
 	PrimaryCA PrimaryClient
 	// Bootstrap is this server's connect.ca_provider and connect.ca_config. Nil means the defaults.

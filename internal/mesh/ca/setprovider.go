@@ -8,9 +8,6 @@ import (
 
 //go:generate go tool msgp -o setprovider_gen.go -tests=false -io=false
 
-// VaultFeature is the server feature for Vault: the SetProvider command, Settings.Provider and Authority.Credentials.
-const VaultFeature = "vault-ca"
-
 // SetProvider is SetIssuer for a CA whose provider is Vault before or after the command.
 type SetProvider struct {
 	Issuer        SetIssuer
@@ -43,9 +40,6 @@ func (s *Service) commit(ctx context.Context, current *caState, next *transition
 	}
 	if current.config.vault == nil && next.config.vault == nil {
 		return s.setIssuer(ctx, change)
-	}
-	if err := s.RequireFeature(ctx, VaultFeature); err != nil {
-		return err
 	}
 	_, err := s.Log.Apply(ctx, &SetProvider{Issuer: *change, Credentials: next.config.credentials, SettingsIndex: current.config.ModifyIndex})
 	return err

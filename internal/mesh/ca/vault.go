@@ -46,9 +46,6 @@ func (s *Service) prepareVault(ctx context.Context, next *transition) error {
 	if err := f.vault.Validate(s.Primary == ""); err != nil {
 		return err
 	}
-	if err := s.SupportsFeature(VaultFeature); err != nil {
-		return err
-	}
 	return (&vaultCA{s, f}).call(ctx, func(c *vaultClient) error { return c.PrepareIntermediate(ctx, f.IntermediateTTL, f.LeafTTL) })
 }
 

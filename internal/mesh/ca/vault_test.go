@@ -46,14 +46,14 @@ func vaultConfig(v *fakevault.Vault, overrides object) object {
 func startDatacenter(t *testing.T, v *fakevault.Vault, primary *datacenter, provider string, config object) *datacenter {
 	d := newDatacenter(t, "")
 	b, _ := ca.ParseConfigured(provider, config)
-	d.ca.Bootstrap, d.ca.SupportsFeature, d.ca.Vault.Dial = b, d.supported, v.Dial
+	d.ca.Bootstrap, d.ca.Vault.Dial = b, v.Dial
 	if primary != nil {
 		d.ca.Primary, d.ca.PrimaryCA = "dc1", primary
 	} else {
 		noError(t, b.Ensure(t.Context(), d.ca.Log, time.Now()))
 	}
 	go d.ca.Run(t.Context())
-	go (&ca.Renewer{CA: d.ca, Bootstrap: b, Primary: primary, Supported: d.supported, Logger: slog.New(slog.DiscardHandler)}).Run(t.Context())
+	go (&ca.Renewer{CA: d.ca, Bootstrap: b, Primary: primary, Logger: slog.New(slog.DiscardHandler)}).Run(t.Context())
 	time.Sleep(time.Minute)
 	synctest.Wait() // for the trials that are due now
 	return d
@@ -232,16 +232,7 @@ func TestVaultChangesWithoutRotation(t *testing.T) {
 func TestFailedProviderChange(t *testing.T) {
 	withVault(t, func(t *testing.T, v *fakevault.Vault) {
 		d := startDatacenter(t, v, nil, "consul", nil)
-		d.old.Store(true)
-		expectError(t, d.setProvider("vault", vaultConfig(v, nil)), "old server")
-		if v.Requests("") > 0 {
-			t.Error("called Vault although a server lacks the feature")
-		}
-		d.old.Store(false)
 		expectError(t, d.setProvider("vault", vaultConfig(v, object{"Token": "wrong"})), "Vault")
-		if d.committed.Load() {
-			t.Error("a failed change required the feature")
-		}
 		noError(t, d.setProvider("vault", vaultConfig(v, nil)))
 
 		before, moved := d.stored(), d.shownConfig()
@@ -322,7 +313,7 @@ func TestVaultCredentialFiles(t *testing.T) {
 			return vaultConfig(v, object{"Token": "", "Address": address, "AuthMethod": object{"Type": "jwt", "Params": object{"role": "r", "path": path}}})
 		}
 		d := newPrimary(t, nil)
-		d.ca.SupportsFeature, d.ca.Vault = d.supported, ca.VaultOptions{Dial: v.Dial, TokenDirs: "/nonexistent, " + allowed}
+		d.ca.Vault = ca.VaultOptions{Dial: v.Dial, TokenDirs: "/nonexistent, " + allowed}
 		go d.ca.Run(t.Context())
 		expectError(t, d.setProvider("vault", login(other+"/jwt", fakevault.Address)), "token_dirs")
 		expectError(t, d.setProvider("vault", login(allowed+"/../"+filepath.Base(other)+"/jwt", fakevault.Address)), "token_dirs")

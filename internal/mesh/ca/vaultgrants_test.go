@@ -15,7 +15,7 @@ func (d *datacenter) restartWith(dataDir, provider string, config object) {
 	b, err := ca.ParseConfigured(provider, config)
 	noError(d.t, err)
 	old := d.ca
-	d.ca = &ca.Service{Log: old.Log, Enabled: true, RequireFeature: old.RequireFeature, SupportsFeature: old.SupportsFeature, Bootstrap: b, Vault: old.Vault}
+	d.ca = &ca.Service{Log: old.Log, Enabled: true, RequireFeature: old.RequireFeature, Bootstrap: b, Vault: old.Vault}
 	d.ca.Vault.DataDir = dataDir
 	go d.ca.Run(d.t.Context())
 	time.Sleep(time.Second)

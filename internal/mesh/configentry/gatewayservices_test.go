@@ -125,12 +125,8 @@ func TestTerminatingGatewayVirtualIPs(t *testing.T) {
 			t.Errorf("%s: virtual IP %v, want one: %v", step, v, want)
 		}
 	}
-	s.ClusterVersion = func() int { return 0 }
 	s.mustWrite(t, egress("web"))
-	expect("during an upgrade", false)
-	s.ClusterVersion = nil
-	s.mustWrite(t, egress("web"))
-	expect("rewritten after the upgrade", true)
+	expect("linked", true)
 	s.mustWrite(t, webHTTP)
 	s.mustDelete(t, ServiceDefaults, "web")
 	expect("still linked", true)

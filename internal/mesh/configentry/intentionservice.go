@@ -145,7 +145,7 @@ func (s *Service) ChangeIntention(ctx context.Context, az acl.Authorizer, c *Cha
 			return false, err
 		}
 	}
-	c.Now, c.Version = time.Now().UTC(), s.commandVersion()
+	c.Now, c.Version = time.Now().UTC(), CommandVersion
 	_, err := s.Log.Apply(ctx, c)
 	return err == nil, err
 }
@@ -159,9 +159,7 @@ func (s *Service) CreateIntention(ctx context.Context, az acl.Authorizer, c *Cha
 // Send has the servers apply the change, and returns the intention's ID.
 func (c *ChangeIntention) Send(ctx context.Context, caller rpc.Caller, h rpc.Header) (string, error) {
 	if c.Verb == CreateIntention {
-		if id, err := CreateIntentionMethod.Call(ctx, caller, h, c); !rpc.IsUnknown(err) { // servers up to 0.2.0 lack it
-			return id, err
-		}
+		return CreateIntentionMethod.Call(ctx, caller, h, c)
 	}
 	_, err := ChangeIntentionMethod.Call(ctx, caller, h, c)
 	return c.ID, err

@@ -24,7 +24,7 @@ func (s *Service) ReplicatedTables() []replicator.Kind[acl.Authorizer] {
 			return authorize(az, e.Kind, e.Name, acl.Read)
 		},
 		Command: func(rows []*Entry, deleted []string) (state.Command, error) {
-			return &Copy{rows, deleted, s.commandVersion()}, nil
+			return &Copy{rows, deleted, CommandVersion}, nil
 		}}}
 }
 

@@ -31,8 +31,6 @@ type Service struct {
 	DefaultDeny bool
 	// StrictPermissions is acl.enable_strict_permissions.
 	StrictPermissions bool
-	// ClusterVersion returns the highest command version that all servers can apply. Nil means CommandVersion.
-	ClusterVersion func() int
 	// HasConsulSecondary reports whether a Consul datacenter replicates the entries. Nil means that none does.
 	HasConsulSecondary func() bool
 	// Logger receives warnings about accepted entries. Nil discards them.
@@ -43,13 +41,6 @@ type Service struct {
 	CheckExtension func(catalog.EnvoyExtension) error
 	// AfterWrite, if set, runs after Put or Delete is applied and before it returns.
 	AfterWrite func(ctx context.Context, kind string)
-}
-
-func (s *Service) commandVersion() int {
-	if s.ClusterVersion == nil {
-		return CommandVersion
-	}
-	return min(s.ClusterVersion(), CommandVersion)
 }
 
 // Put validates and writes an entry returned by Parse.
@@ -89,7 +80,7 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	if err := scan.Run(ctx, s.Log.DB(), az, func(tx *state.Tx) error { return s.admitPut(tx, p) }); err != nil {
 		return false, err
 	}
-	p.Version = s.commandVersion()
+	p.Version = CommandVersion
 	result, err := s.apply(ctx, p.Entry.Kind, p)
 	if err != nil {
 		return false, err
@@ -140,7 +131,7 @@ func (s *Service) Delete(ctx context.Context, az acl.Authorizer, d *Delete) (boo
 	if err := scan.Run(ctx, s.Log.DB(), az, func(tx *state.Tx) error { return s.admitDelete(tx, d) }); err != nil {
 		return false, err
 	}
-	d.Version = s.commandVersion()
+	d.Version = CommandVersion
 	result, err := s.apply(ctx, d.Kind, d)
 	if err != nil {
 		return false, err

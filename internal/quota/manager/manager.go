@@ -27,12 +27,11 @@ var (
 
 // Config configures a Manager.
 type Config struct {
-	Log            state.Log
-	Logger         *slog.Logger
-	Metrics        *telemetry.Registry
-	RequireFeature func(ctx context.Context, name string) error
-	IsLeader       func() bool
-	IsSecret       func(id string) bool // reports whether id is a token's secret
+	Log      state.Log
+	Logger   *slog.Logger
+	Metrics  *telemetry.Registry
+	IsLeader func() bool
+	IsSecret func(id string) bool // reports whether id is a token's secret
 	// Peers calls LocalMethod on the other servers, and returns the responses that arrive before ctx ends.
 	Peers func(ctx context.Context) []List
 }
@@ -64,9 +63,6 @@ func (m *Manager) Set(ctx context.Context, az acl.Authorizer, c *Set) (bool, err
 	}
 	if c.Quota.AccessorID != "" && m.IsSecret(c.Quota.AccessorID) {
 		return false, rpc.Errorf(rpc.Invalid, "AccessorID is the secret of a token: use its accessor ID, which lictor acl token read -self shows")
-	}
-	if err := m.RequireFeature(ctx, quota.Feature); err != nil {
-		return false, err
 	}
 	return m.apply(ctx, c)
 }

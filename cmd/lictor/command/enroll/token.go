@@ -37,9 +37,6 @@ func NewTokenCreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cli.Send(ctx, api, http.MethodPut, clusterPath+"/token", request, &created); err != nil {
 			return cli.Failf("Error creating the join token: %w", err)
 		}
-		if request.ReuseNames && !created.ReuseNames {
-			return cli.Failf("-reuse-names needs 0.7.0 on this agent and the servers. Revoke the token %s, which was created without it", created.ID)
-		}
 		return report.Print(created, func() { c.Printf("%s\n", created.Token) })
 	}
 }

@@ -28,8 +28,6 @@ var errIncomplete = &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("the p
 type treeRollback struct {
 	recurse, yes, dryRun, includeLive bool
 	to, snapshot                      string
-
-	oldServer bool // the plan came from or through a release that does not report live keys
 }
 
 func (t *treeRollback) declare(fs *flag.FlagSet) {
@@ -65,9 +63,6 @@ func (t *treeRollback) run(ctx context.Context, r *restorer, args []string) erro
 	printPlan(c, first, t.dryRun)
 	if len(first.Changes) == 0 || t.dryRun {
 		return checkComplete(first)
-	}
-	if t.oldServer {
-		c.Warnf("Warning: the agent or the leader is older than 0.4.0, so a key with a TTL may be rolled back and lose it\n")
 	}
 	if !t.yes && !confirmRollback(ctx, c) {
 		return cli.Failf("Error! Nothing was changed: answer yes, or use -yes")
@@ -161,7 +156,6 @@ func (t *treeRollback) planFromHistory(ctx context.Context, r *restorer, prefix 
 		all.Skipped, all.Denied = append(all.Skipped, page.Skipped...), append(all.Denied, page.Denied...)
 		all.UnknownTTL = append(all.UnknownTTL, page.UnknownTTL...)
 		progress.Add(len(page.Changes))
-		t.oldServer = page.Skipped == nil
 		if page.Next == "" {
 			return all, nil
 		}
@@ -219,9 +213,6 @@ func (r *restorer) apply(ctx context.Context, changes []history.Change) (conflic
 	}
 	for done := 0; done < len(changes); {
 		batch := slices.Clone(nextBatch(changes[done:]))
-		for i := range batch {
-			batch[i].Live = "" // agents before 0.4.0 refuse the field
-		}
 		body, err := json.Marshal(history.Restore{Changes: batch})
 		if err != nil {
 			return nil, err

@@ -189,9 +189,6 @@ func NewPeeringToken(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error generating peering token for %s: %w", *name, err)
 		}
 		warn()
-		if err := mesh.verify(ctx, c, cl, *name); err != nil {
-			return err
-		}
 		return r.Print(response, func() { c.Printf("%s\n", response.PeeringToken) })
 	}
 }
@@ -223,10 +220,8 @@ func NewPeeringEstablish(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cli.Send(ctx, cl, http.MethodPost, "/v1/peering/establish", form, nil); err != nil {
 			return cli.Failf("Error establishing peering for %s: %w", *name, err)
 		}
-		if err = mesh.verify(ctx, c, cl, *name); err == nil {
-			c.Printf("Successfully established peering connection with %s\n", *name)
-		}
+		c.Printf("Successfully established peering connection with %s\n", *name)
 		warn()
-		return err
+		return nil
 	}
 }

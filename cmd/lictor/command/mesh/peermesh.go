@@ -34,22 +34,6 @@ func (m *meshSwitch) addTo(form map[string]any) map[string]any {
 	return form
 }
 
-// verify fails if the flag was given and the peering has the other value, because agents before 0.9.0 ignore the field.
-func (m *meshSwitch) verify(ctx context.Context, c *cli.Console, cl *apiclient.Client, name string) error {
-	if !m.IsSet {
-		return nil
-	}
-	on, err := hasMesh(ctx, cl, name, url.Values{"consistent": {""}})
-	switch {
-	case err != nil:
-		c.Warnf("Warning: failed to confirm -mesh=%t, which agents before 0.9.0 ignore: %v\nCheck it with lictor peering list.\n", m.Value, err)
-	case on != m.Value:
-		return cli.Failf("The peering with %s is stored, but -mesh=%t had no effect: agents before 0.9.0 ignore it. "+
-			"Upgrade this agent and the servers, then repeat the command. Establishing again needs a new token.", name, m.Value)
-	}
-	return nil
-}
-
 // hasMesh reports whether this cluster has turned mesh traffic on for a peer. It reads the list, because an older agent drops the
 // field from a single peering.
 func hasMesh(ctx context.Context, cl *apiclient.Client, name string, query url.Values) (bool, error) {

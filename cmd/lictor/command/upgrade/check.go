@@ -25,14 +25,14 @@ func NewCheck(validate Validator) func(*flag.FlagSet, *cli.Console) cli.RunFunc 
 		var paths cli.List
 		fs.Var(&paths, "config-file", "Agent configuration `file` to check. Can be repeated; all files must belong to one agent.")
 		fs.Var(&paths, "config-dir", "Agent configuration `directory` to check. Can be repeated. Default: the settings that the running agent shows.")
-		from := fs.String("from", "", "The `release` to upgrade from, such as 0.3.0. Default: the oldest release among the members.")
+		from := fs.String("from", "", "The `release` to upgrade from, such as 0.12.0. Default: the oldest release among the members.")
 		return func(ctx context.Context, args []string) error {
 			cl, err := r.Open(args)
 			if err != nil {
 				return err
 			}
-			if *from != "" && !(release.AtLeast(*from, firstRelease) && release.AtLeast(release.Current, *from)) {
-				return cli.Failf("Invalid -from %q: name a release from %s to %s", *from, firstRelease, release.Current)
+			if *from != "" && !(release.AtLeast(*from, release.Previous) && release.AtLeast(release.Current, *from)) {
+				return cli.Failf("Invalid -from %q: name a release from %s to %s", *from, release.Previous, release.Current)
 			}
 			k, err := connect(func(path string, query url.Values) ([]byte, error) { return fetch(ctx, cl, path, query) })
 			if err != nil {
@@ -60,9 +60,6 @@ func NewCheck(validate Validator) func(*flag.FlagSet, *cli.Console) cli.RunFunc 
 func (r *report) checkFiles(k *cluster, validate Validator, paths []string) {
 	loaded, err := validate(config.Options{Paths: paths})
 	if err == nil {
-		err = k.useFiles(loaded.Config)
-	}
-	if err == nil {
 		r.Files, r.ConfigWarnings = filesAccepted, append(r.ConfigWarnings, loaded.Warnings...)
 		return
 	}
@@ -78,13 +75,13 @@ func (r *report) checkFiles(k *cluster, validate Validator, paths []string) {
 func (r *report) checkReleases(k *cluster, from string) {
 	members, err := k.members()
 	oldest := k.release
-	var unknown, newer []string
+	var older, newer []string
 	for _, m := range members {
 		r.Members[cmp.Or(m.Release, "unknown")]++
 		switch {
 		case m.Release == consul:
-		case m.Release == "":
-			unknown = append(unknown, m.Name)
+		case !release.AtLeast(m.Release, release.Previous):
+			older = append(older, m.Name)
 		case !release.AtLeast(release.Current, m.Release):
 			newer = append(newer, m.Name)
 		case !release.AtLeast(m.Release, oldest):
@@ -94,14 +91,14 @@ func (r *report) checkReleases(k *cluster, from string) {
 	if len(newer) > 0 {
 		r.Blockers = append(r.Blockers, "These members run a later release than this binary, whose notes do not cover it: "+cli.QuoteNames(newer))
 	}
-	if err == nil && len(unknown) > 0 {
-		err = fmt.Errorf("the agent does not show the release of %s", cli.QuoteNames(unknown))
+	if len(older) > 0 {
+		r.Blockers = append(r.Blockers, "Upgrade these members to "+release.Previous+" first: "+cli.QuoteNames(older))
 	}
 	r.From = cmp.Or(from, oldest)
 	if err != nil && from == "" {
-		r.From = firstRelease
+		r.From = release.Previous
 		r.Unchecked = append(r.Unchecked, finding{ID: releasesID, Area: "Members", When: before,
-			Text: "The oldest release is assumed to be " + firstRelease + ". If you know it, pass -from.", Error: err.Error()})
+			Text: "The oldest release is assumed to be " + release.Previous + ". If you know it, pass -from.", Error: err.Error()})
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"lictor/agent/config"
 	"lictor/internal/apiclient"
 	"lictor/internal/foundation/release"
 )
@@ -20,7 +19,6 @@ import (
 const (
 	readTimeout     = 30 * time.Second
 	maxResponseSize = 64 << 20
-	maxObjectReads  = 200 // of one kind of object whose list lacks the details: policies, auth methods or services
 )
 
 var (
@@ -64,34 +62,15 @@ type cluster struct {
 	fetch     fetchFunc
 	responses map[string]response
 
-	self     agentSelf
-	release  string         // of the agent
-	settings settings       // from the files if there are any, otherwise from the agent
-	files    *config.Config // nil without valid files
+	self    agentSelf
+	release string // of the agent
 }
 
 type agentSelf struct {
 	Config      struct{ Datacenter, NodeName, Version string }
-	DebugConfig settings
+	DebugConfig struct{ ACLsEnabled bool }
 	Member      apiclient.Member
 	Stats       struct{ Build struct{ Lictor string } }
-}
-
-// settings is the part of /v1/agent/self's DebugConfig that notes depend on. Every release shows it.
-type settings struct {
-	ServerMode, ACLsEnabled, PeeringEnabled bool
-	Datacenter, PrimaryDatacenter, BindAddr string
-	ACLDefaultPolicy, ACLAgentRecoveryToken string
-	DefaultIntentionPolicy                  string
-	GRPCPort, GRPCTLSPort                   int
-	PidFile, LogFilePath                    string
-	RequestLimitsMode                       string
-	RequestLimitsWriteRate                  float64
-	RequestLimitsSourceWriteRate            float64
-	ConnectCAProvider                       string
-	ConnectCAConfig                         any // a string, which hides the content, if it is set
-	ConfigEntryBootstrap                    []map[string]any
-	KVReplication                           []struct{ Datacenter string }
 }
 
 func connect(fetch fetchFunc) (*cluster, error) {
@@ -100,7 +79,7 @@ func connect(fetch fetchFunc) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	k.self, k.settings = self, self.DebugConfig
+	k.self = self
 	k.release, _, _ = strings.Cut(self.Stats.Build.Lictor, "-")
 	if self.Stats.Build.Lictor == "" {
 		return nil, errors.New("it is not a Lictor agent: for Consul, run \"lictor migrate check\"")
@@ -109,19 +88,6 @@ func connect(fetch fetchFunc) (*cluster, error) {
 		return nil, fmt.Errorf("its version %q names no release: use another agent", self.Stats.Build.Lictor)
 	}
 	return k, nil
-}
-
-func (k *cluster) useFiles(c *config.Config) error {
-	text, err := json.Marshal(c.Sanitized())
-	if err != nil {
-		return err
-	}
-	var s settings
-	if err := json.Unmarshal(text, &s); err != nil {
-		return err
-	}
-	k.settings, k.files = s, c
-	return nil
 }
 
 // get reads and decodes a URL. If ACLs may have removed rows, it returns the other rows and an error.
@@ -144,31 +110,4 @@ func get[T any](k *cluster, path string, query url.Values) (value T, err error) 
 		return value, fmt.Errorf("GET %s: %w", path, r.err)
 	}
 	return value, nil
-}
-
-// getFeature is get for a route that a release introduced. An older agent lacks the route, but the feature cannot be in use while
-// a server is older.
-func getFeature[T any](k *cluster, since, path string) (T, error) {
-	value, err := get[T](k, path, nil)
-	switch {
-	case !apiclient.NotFound(err):
-		return value, err
-	case k.hasServerBefore(since):
-		return value, nil
-	}
-	return value, fmt.Errorf("the agent lacks %s: send the command to a server", path)
-}
-
-// getEach reads prefix+name for up to maxObjectReads names, and stops at the first read that fails.
-func getEach[T any](k *cluster, prefix string, names []string, query url.Values) (values []T, err error) {
-	for i, name := range names {
-		if i == maxObjectReads {
-			return values, fmt.Errorf("only %d of the %d objects under %s were read", maxObjectReads, len(names), prefix)
-		}
-		value, err := get[T](k, prefix+name, query)
-		if values = append(values, value); err != nil {
-			return values, err
-		}
-	}
-	return values, nil
 }

@@ -7,9 +7,6 @@ const (
 	after  = "After"
 )
 
-// lastWithMixedLimits is the last release whose changelog entry lists limits while agents run the release before it.
-const lastWithMixedLimits = "0.4.0"
-
 // A note is one step that an upgrade may need.
 type note struct {
 	id   string // stable, for scripts that read -format=json
@@ -18,6 +15,9 @@ type note struct {
 	applies predicate
 	text    string // Markdown, with links from the repository's root
 }
+
+// A predicate describes the settings and objects that make a note apply. An error means that there may be others.
+type predicate func(*cluster) (triggers []string, err error)
 
 // An area groups the notes of one feature.
 type area struct {
@@ -34,18 +34,6 @@ type step struct {
 // steps lists all notes, oldest release first. After a change, run: go test ./cmd/lictor/command/upgrade -run TestChangelog -update
 func steps() []step {
 	return []step{
-		{"0.1.0", "0.2.0", notesOf020()},
-		{"0.2.0", "0.3.0", notesOf030()},
-		{"0.3.0", "0.4.0", notesOf040()},
-		{"0.4.0", "0.5.0", notesOf050()},
-		{"0.5.0", "0.6.0", nil},
-		{"0.6.0", "0.7.0", nil},
-		{"0.7.0", "0.7.1", notesOf071()},
-		{"0.7.1", "0.7.2", notesOf072()},
-		{"0.7.2", "0.8.0", notesOf080()},
-		{"0.8.0", "0.9.0", notesOf090()},
-		{"0.9.0", "0.10.0", notesOf0100()},
-		{"0.10.0", "0.11.0", nil},
-		{"0.11.0", "0.12.0", notesOf0120()},
+		{"0.12.0", "0.13.0", nil},
 	}
 }

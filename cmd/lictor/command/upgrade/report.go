@@ -92,9 +92,6 @@ func (r *report) print(c *cli.Console) {
 		sentence, _, _ := strings.Cut(f.Text, ". ")
 		f.print(c, strings.TrimSuffix(sentence, ".")+".")
 	})
-	if !release.AtLeast(r.From, lastWithMixedLimits) {
-		c.Printf("\ndocs/changelog lists the limits of mixed versions under \"While agents run %s\" and in later releases.\n", r.From)
-	}
 	c.Printf("\nBlockers: %d. Notes that apply: %d. Not checked: %d. To decide: %d. Not applicable: %d.\n",
 		len(r.Blockers), len(r.Applies), len(r.Unchecked), len(r.Manual), len(r.NotApplicable))
 }

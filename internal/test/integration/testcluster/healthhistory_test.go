@@ -70,33 +70,6 @@ func TestHealthHistoryRecordsEveryPath(t *testing.T) {
 	})
 }
 
-func TestHealthHistoryStartsWithFinalization(t *testing.T) {
-	t.Parallel()
-	Run(t, 1, 0, "", func(c *Cluster) {
-		n := c.Leader()
-		n.restartAsUpgraded("")
-		n.mustChange("/v1/catalog/register", `{"Node": "before", "Address": "192.0.2.1"}`)
-		if a := n.Request("GET", "/v1/health/history", ""); a.Status != 400 || !strings.Contains(a.Body, "upgrade finalize") {
-			c.Errorf("before the finalization: %+v", a)
-		}
-		without := n.Get("/v1/snapshot")
-		for _, start := range []func(){n.finalizeUpgrade, func() { n.mustChange("/v1/snapshot", without) }} {
-			start()
-			n.mustChange("/v1/catalog/register", `{"Node": "after", "Address": "192.0.2.2"}`)
-			n.expectHealthHistory("node=before")
-			n.expectHealthHistory("node=after", "register")
-		}
-		n.Shutdown()
-		n.hcl = append(n.hcl, `health_history { enabled = false }`)
-		n.Start()
-		c.WaitStable()
-		c.Eventually("the leader has compared the servers' settings and disabled the history", func() bool {
-			a := n.Request("GET", "/v1/health/history", "")
-			return a.Status == 400 && strings.Contains(a.Body, "health_history.enabled")
-		})
-	})
-}
-
 // A slow disk widens the time between the first election and the start of the history.
 func TestHealthHistoryHasTheFirstRegistration(t *testing.T) {
 	t.Parallel()

@@ -123,29 +123,6 @@ func TestSuccessorOfRemovedHostIsAdmitted(t *testing.T) {
 	})
 }
 
-func TestFinalizationEvictsAServerThatHasASuccessor(t *testing.T) {
-	runEnrolled(t, 1, 0, "", func(c *enrolledCluster) {
-		c.Leader().restartAsUpgraded("")
-		c.awaitWorking()
-		// The restore drops the log, in which new servers would find the original finalization.
-		c.Leader().expectResponse("PUT /v1/snapshot", c.Leader().Get("/v1/snapshot"), http.StatusOK, "")
-		c.joining("s2", true).Start()
-		n := c.joining("s3", true)
-		n.Start()
-		c.awaitWorking()
-		removed := fmt.Sprintf(`{"Node": %q, "ID": %q, "Address": %q}`, n.Name, n.NodeID, n.Addr)
-		n.Kill()
-		c.operate("DELETE", "/host/s3?force&free", "")
-		c.check(os.RemoveAll(n.Cfg.DataDir()))
-		n.Start()
-		c.awaitWorking()
-		c.Sleep(5 * time.Second) // the successor confirms its certificate
-		c.Leader().finalizeUpgrade()
-		c.Sleep(5 * time.Second)
-		c.Leader().expectResponse("PUT /v1/catalog/register", removed, http.StatusConflict, "was removed")
-	})
-}
-
 func TestRemovalNeedsHealthyQuorum(t *testing.T) {
 	runEnrolled(t, 3, 0, "", func(c *enrolledCluster) {
 		c.awaitWorking()

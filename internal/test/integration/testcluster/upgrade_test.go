@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"lictor/catalog/timeline"
+	"lictor/internal/foundation/release"
 	"lictor/internal/schema"
 	"lictor/internal/state"
 	"lictor/raftstore"
@@ -26,7 +26,7 @@ func (closedListener) Accept() (net.Conn, error) { return nil, net.ErrClosed }
 func (closedListener) Close() error              { return nil }
 func (l closedListener) Addr() net.Addr          { return l.addr }
 
-// restartAsUpgraded restarts a single server on the data that release 0.1.0 would have left, which records no server feature.
+// restartAsUpgraded restarts a single server on data that was never finalized, and records no server feature.
 func (n *Node) restartAsUpgraded(hcl string) {
 	c, id := n.cluster, n.NodeID
 	n.Shutdown()
@@ -70,12 +70,7 @@ func (n *Node) finalizeUpgrade() {
 	}
 }
 
-const (
-	allPending = "pending=[shared-ca session-checks timeline thresh kv-undo " +
-		"history-clock kv-bounds registrations txn-cleanup history-eviction ca-root-removal]"
-	untouchedUpgrade = "finalized=false oldest=0.1.0 used=[] " + allPending
-	finalizedUpgrade = "finalized=true oldest=0.7.0 used=[{timeline 0.3.0}] pending=[]"
-)
+const finalizedUpgrade = "finalized=true oldest=" + release.Previous + " used=[] pending=[]"
 
 func TestNewClusterStartsFinalized(t *testing.T) {
 	t.Parallel()
@@ -84,10 +79,23 @@ func TestNewClusterStartsFinalized(t *testing.T) {
 			n.expectUpgradeStatus(finalizedUpgrade)
 		}
 		servers := decodeJSON[raftstore.UpgradeStatus](c, c.Follower().Get("/v1/operator/upgrade")).Servers
-		if len(servers) != 3 || slices.ContainsFunc(servers, func(s raftstore.ServerRelease) bool { return s.Release != "0.12.0" }) {
+		if len(servers) != 3 || slices.ContainsFunc(servers, func(s raftstore.ServerRelease) bool { return s.Release != release.Current }) {
 			c.Errorf("servers: %v", servers)
 		}
 		c.Node("c1").finalizeUpgrade()
+	})
+}
+
+func TestFirstLeaderFinalizesOldData(t *testing.T) {
+	t.Parallel()
+	Run(t, 1, 0, "", func(c *Cluster) {
+		n := c.Leader()
+		n.restartAsUpgraded("")
+		n.Get("/v1/health/history")
+		n.expectUpgradeStatus(finalizedUpgrade)
+		if !strings.Contains(n.log.String(), "finalized an earlier upgrade") {
+			t.Error("the leader did not log the finalization")
+		}
 	})
 }
 
@@ -96,67 +104,6 @@ func TestImportedClusterIsFinalized(t *testing.T) {
 	runImported(t, "1.21", 1, func(c *Cluster, _ []string) {
 		if status := c.Leader().Get("/v1/operator/upgrade"); !strings.Contains(status, `"Finalized":true`) {
 			c.Error(status)
-		}
-	})
-}
-
-func TestSharedCAWaitsForBothDatacenters(t *testing.T) {
-	t.Parallel()
-	for _, first := range []int{0, 1} {
-		Federate(t, 2, 1, 0, "", func(f *Federation) {
-			servers := []*Node{f.DC(1).Leader(), f.DC(2).Leader()}
-			for _, n := range servers {
-				n.restartAsUpgraded(`primary_datacenter = "dc1"`)
-			}
-			f.WaitStable()
-			shared := servers[0].Get("/v1/connect/ca/roots?pem=true")
-			time.Sleep(time.Minute)
-			servers[first].expectUpgradeStatus(untouchedUpgrade)
-			servers[first].finalizeUpgrade()
-			time.Sleep(time.Minute)
-			servers[first].expectUpgradeStatus(finalizedUpgrade)
-			servers[1-first].expectUpgradeStatus(untouchedUpgrade)
-			if servers[1].leafVerifies("web", shared) {
-				f.Fatal("the CA moved with one datacenter finalized")
-			}
-			servers[1-first].finalizeUpgrade()
-			f.DC(2).Eventually("the CA moves", func() bool { return servers[1].leafVerifies("web", shared) })
-			for _, n := range servers {
-				n.expectUpgradeStatus("finalized=true oldest=0.7.0 used=[{shared-ca 0.2.0} {timeline 0.3.0}] pending=[]")
-			}
-		})
-	}
-}
-
-func TestOnlyExplicitActionsEndRollback(t *testing.T) {
-	t.Parallel()
-	Run(t, 1, 0, "", func(c *Cluster) {
-		n := c.Leader()
-		n.restartAsUpgraded("")
-		put := func(path, body string) {
-			if a := n.Request("PUT", path, body); !a.OK() {
-				c.Fatalf("%s: %d %s", path, a.Status, a.Body)
-			}
-		}
-		storesSessionName := func() bool {
-			put("/v1/catalog/register", `{"Node": "esm", "Address": "192.0.2.1", "Check": {"Name": "c", "Type": "session", "Definition": {"SessionName": "s"}}}`)
-			return strings.Contains(n.Get("/v1/health/node/esm"), "SessionName")
-		}
-		if storesSessionName() {
-			c.Error("SessionName was stored before the finalization")
-		}
-		n.expectUpgradeStatus(untouchedUpgrade)
-
-		put("/v1/config", `{"Kind": "terminating-gateway", "Name": "egress", "Services": [{"Name": "db"}]}`)
-		n.expectUpgradeStatus("finalized=false oldest=0.2.0 used=[{config-entries-v1 0.2.0}] " + allPending)
-		put("/v1/kv-history/settings/", "")
-		n.expectUpgradeStatus("finalized=false oldest=0.2.0 used=[{kv-history 0.2.0} {config-entries-v1 0.2.0}] " + allPending)
-		if !strings.Contains(n.log.String(), "rollback to older releases is no longer possible") {
-			c.Error("the end of rollback was not logged")
-		}
-		n.finalizeUpgrade()
-		if !storesSessionName() {
-			c.Error("SessionName was dropped after the finalization")
 		}
 	})
 }

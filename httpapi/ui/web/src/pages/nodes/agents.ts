@@ -14,12 +14,9 @@ interface Member {
 
 const statusLeft = 3;
 
-/** Lictor 0.1.0 advertises no release. Its build tag has the claimed version of Consul, and its own commit or none. */
-const firstReleaseBuild = /^1\.21\.4(:|:ef655cd.*)?$/;
-
 function version({ Release, Tags: { build = '' } }: Member) {
   if (Release) return `Lictor ${Release}`;
-  return firstReleaseBuild.test(build) ? 'Lictor 0.1.0' : `Consul ${build.split(':')[0]}`;
+  return `Consul ${build.split(':')[0]}`;
 }
 
 /** Selects members by name. Special characters become wildcards, which need no quoting and at worst select a few more. */

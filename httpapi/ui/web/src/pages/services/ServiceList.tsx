@@ -9,7 +9,6 @@ import { Select } from '../../components/Form';
 import { count } from '../../components/format';
 import { Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
-import { BasicServiceList, lacksSummaries } from './OldServers';
 import { healthColumn, withHealth } from './serviceHealth';
 
 interface ServicePage extends PageCounts {
@@ -43,7 +42,6 @@ export function ServiceList() {
     sortKeys: ['service', 'health', 'instances'],
     poll: minRefreshInterval,
   });
-  if (lacksSummaries(query)) return <BasicServiceList />;
   const rows = query.data?.Services.map(withHealth) ?? [];
   return (
     <Page

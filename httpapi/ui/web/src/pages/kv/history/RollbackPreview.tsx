@@ -126,10 +126,6 @@ export function RollbackPreview({ to, plan }: { to: string; plan: Plan }) {
     <>
       <ChangeWarnings changes={Changes} />
       <Warning
-        when={plan.oldServer ? Changes.length : 0}
-        text="The agent or the leader is older than 0.4.0, so a key with a TTL may be rolled back and lose it."
-      />
-      <Warning
         when={plan.UnknownTTL.length}
         text={`History did not record whether ${count(plan.UnknownTTL.length, 'key')} had a TTL. Such keys come back without one.`}
       />

@@ -27,8 +27,6 @@ export interface Plan {
   UnknownTTL: string[];
   /** Deleted keys may be missing, because their history is gone. */
   Incomplete: boolean;
-  /** The agent or the leader runs 0.3.0, which does not recognize keys with a TTL. */
-  oldServer?: boolean;
 }
 
 /** A page of a plan. Servers up to 0.3.0 report no Skipped, Denied or UnknownTTL keys. */
@@ -92,16 +90,11 @@ export async function readPlan({ folder, to, includeLive }: Target, signal: Abor
   do {
     const params = { to, after, limit: maxChanges, live: includeLive ? 'include' : 'skip' };
     const page: Page = await requestWithRetries(historyPath('plan', folder), { params, signal }, signal);
-    for (const change of page.Changes) {
-      // Servers up to 0.3.0 ignore `live`, and mark only locked keys.
-      if (change.Locked && !includeLive) plan.Skipped.push({ Key: change.Key, Reason: 'locked' });
-      else plan.Changes.push(change);
-    }
+    plan.Changes.push(...page.Changes);
     plan.Skipped.push(...(page.Skipped ?? []));
     plan.Denied.push(...(page.Denied ?? []));
     plan.Unreachable.push(...page.Unreachable);
     plan.UnknownTTL.push(...(page.UnknownTTL ?? []));
-    plan.oldServer ||= !page.Skipped;
     plan.Incomplete ||= page.Incomplete;
     after = page.Next;
     onProgress?.(plan.Changes.length);
