@@ -11,7 +11,10 @@ import (
 type finding struct{ Problem, Remedy string }
 
 // A checkReport is the output of migrate check.
-type checkReport struct{ Blockers, Warnings []finding }
+type checkReport struct {
+	Blockers, Warnings []finding
+	Notes              []string // steps whose need no data can show
+}
 
 func (r *checkReport) block(problem, remedy string) {
 	r.Blockers = append(r.Blockers, finding{problem, remedy})
@@ -32,9 +35,16 @@ func NewCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		report := &checkReport{Blockers: []finding{}, Warnings: []finding{}}
-		check := &clusterCheck{checkReport: report, client: cl, config: report.checkConfig(paths)}
-		if err := check.run(ctx); err != nil {
+		report := &checkReport{Blockers: []finding{}, Warnings: []finding{}, Notes: []string{}}
+		check := &clusterCheck{checkReport: report, client: cl}
+		files := report.checkConfig(paths)
+		if files != nil {
+			check.config = files.Config
+		}
+		if err = check.run(ctx); err == nil {
+			err = check.checkNotes(ctx, files)
+		}
+		if err != nil {
 			return cli.Failf("Error querying the Consul agent: %w", err)
 		}
 		check.checkSandbox(paths)
@@ -47,10 +57,13 @@ func NewCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 func (r *checkReport) print(c *cli.Console) {
 	for _, f := range r.Blockers {
-		c.Printf("BLOCKER %s\n    fix: %s\n", f.Problem, f.Remedy)
+		c.Printf("BLOCKER %s\n    fix: %s\n", cli.Printable(f.Problem), f.Remedy)
 	}
 	for _, f := range r.Warnings {
-		c.Printf("WARNING %s\n    fix: %s\n", f.Problem, f.Remedy)
+		c.Printf("WARNING %s\n    fix: %s\n", cli.Printable(f.Problem), f.Remedy)
+	}
+	for _, note := range r.Notes {
+		c.Printf("NOTE %s\n", note)
 	}
 	c.Printf("Blockers: %d. Warnings: %d.\n", len(r.Blockers), len(r.Warnings))
 }

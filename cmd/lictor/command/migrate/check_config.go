@@ -14,7 +14,7 @@ var blockingKeys = map[string]string{"segment": segmentRemedy, "segments": segme
 const segmentRemedy = "Stop using this feature in Consul, then remove the key."
 
 // checkConfig loads one agent's configuration as a Lictor agent would. It returns nil if there is no valid one.
-func (r *checkReport) checkConfig(paths []string) *config.Config {
+func (r *checkReport) checkConfig(paths []string) *config.Loaded {
 	if len(paths) == 0 {
 		r.warn("No configuration files were checked.", "Run again with -config-dir or -config-file, on a server and on a client.")
 		return nil
@@ -45,5 +45,5 @@ func (r *checkReport) checkConfig(paths []string) *config.Config {
 			r.warn("Configuration: "+warning, "Review the setting. Lictor starts with it.")
 		}
 	}
-	return loaded.Config
+	return loaded
 }

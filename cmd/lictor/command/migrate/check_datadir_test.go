@@ -68,7 +68,7 @@ func TestCheckDataDir(t *testing.T) {
 			}
 		}
 		check := &clusterCheck{checkReport: new(checkReport), client: clientOf(t, api.URL), encrypted: true}
-		check.config = new(checkReport).checkConfig([]string{filepath.Join(dir, "conf")})
+		check.config = new(checkReport).checkConfig([]string{filepath.Join(dir, "conf")}).Config
 		if err := errors.Join(check.checkDataDir(t.Context()), check.checkKeyrings(t.Context())); err != nil || check.config == nil {
 			t.Fatalf("%s: error %v, configuration loaded: %t", name, err, check.config != nil)
 		}

@@ -52,7 +52,8 @@ func TestCheckOfGatewayFederation(t *testing.T) {
 		}
 		const common = `data_dir = "data" bind_addr = "127.0.0.1" node_name = "s1" tls { defaults { ca_file = %q cert_file = %q key_file = %q } }`
 		k := clusterCheck{checkReport: &checkReport{}}
-		k.config = k.checkConfig([]string{write(fmt.Appendf(nil, common, write(authority.Cert), write(leaf.Cert), write(leaf.Key))), write([]byte(c.settings))})
+		certificates := write(fmt.Appendf(nil, common, write(authority.Cert), write(leaf.Cert), write(leaf.Key)))
+		k.config = k.checkConfig([]string{certificates, write([]byte(c.settings))}).Config
 		if k.checkGatewayFederation(); len(k.Blockers) > 0 || !strings.Contains(fmt.Sprint(k.Warnings), c.blocker) {
 			t.Errorf("%s: a single datacenter has the blockers %v and the warnings %v", name, k.Blockers, k.Warnings)
 		}
@@ -74,7 +75,7 @@ func TestUnreadableGatewayCertificateIsNoBlocker(t *testing.T) {
 		t.Fatal(err)
 	}
 	k := clusterCheck{checkReport: &checkReport{}, federated: true}
-	k.config = k.checkConfig([]string{file})
+	k.config = k.checkConfig([]string{file}).Config
 	if k.checkGatewayFederation(); len(k.Blockers) > 0 || !strings.Contains(fmt.Sprint(k.Warnings), "was not checked: open "+absent) {
 		t.Errorf("got the blockers %v and the warnings %v", k.Blockers, k.Warnings)
 	}

@@ -54,7 +54,7 @@ func TestCheckWarnsOnlyOfSettingsThatNeedAction(t *testing.T) {
 			t.Fatal(err)
 		}
 		k := clusterCheck{checkReport: &checkReport{}}
-		k.config = k.checkConfig([]string{file})
+		k.config = k.checkConfig([]string{file}).Config
 		k.checkAutoCertGRPC(consulversion.Of(c.version))
 		wantOnlyWarning(t, k.checkReport, c.want)
 	}

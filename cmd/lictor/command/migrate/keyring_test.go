@@ -73,7 +73,7 @@ func TestCheckComparesEncryptWithKeyrings(t *testing.T) {
 		writeFile(t, filepath.Join(dir, "consul.hcl"), config)
 		writeFile(t, filepath.Join(dir, "serf", "remote.keyring"), fmt.Sprintf("[%q]", textKey('b')))
 		check := &clusterCheck{checkReport: new(checkReport), client: clientOf(t, api.URL), federated: true, encrypted: true}
-		check.config = new(checkReport).checkConfig([]string{filepath.Join(dir, "consul.hcl")})
+		check.config = new(checkReport).checkConfig([]string{filepath.Join(dir, "consul.hcl")}).Config
 		if err := check.checkKeyrings(t.Context()); err != nil || check.config == nil {
 			t.Fatalf("%s: error %v, configuration loaded: %t", name, err, check.config != nil)
 		}
@@ -137,7 +137,7 @@ func TestCheckNamesKeyringFileThatOverridesEncrypt(t *testing.T) {
 	writeFile(t, keyringFile, fmt.Sprintf("[%q]", textKey('b')))
 
 	check := &clusterCheck{checkReport: new(checkReport), client: clientOf(t, api.URL), encrypted: true}
-	check.config = new(checkReport).checkConfig([]string{configFile})
+	check.config = new(checkReport).checkConfig([]string{configFile}).Config
 	if err := check.checkKeyrings(t.Context()); err != nil {
 		t.Fatal(err)
 	}

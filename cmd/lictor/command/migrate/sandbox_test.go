@@ -47,7 +47,7 @@ func TestCheckSandbox(t *testing.T) {
 		writeFile(t, filepath.Join(dir, "conf/a.hcl"), `data_dir = "/var/lib/lictor/test" bind_addr = "127.0.0.1" enable_local_script_checks = true`)
 		writeFile(t, filepath.Join(dir, "conf/b.hcl"), config)
 		loading := new(checkReport)
-		k := &clusterCheck{checkReport: new(checkReport), config: loading.checkConfig([]string{filepath.Join(dir, "conf")})}
+		k := &clusterCheck{checkReport: new(checkReport), config: loading.checkConfig([]string{filepath.Join(dir, "conf")}).Config}
 		if k.config == nil {
 			t.Fatalf("%s: %v", config, loading.Blockers)
 		}

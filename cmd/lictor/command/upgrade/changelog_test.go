@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"lictor/cmd/lictor/preflight"
 	"lictor/internal/foundation/release"
 )
 
@@ -34,10 +35,7 @@ func readPage(t *testing.T, name string) string {
 }
 
 func TestChangelogPagesAreIndexedAndHaveKnownHeadings(t *testing.T) {
-	pages := []string{changelogPage(firstRelease)}
-	for _, s := range steps() {
-		pages = append(pages, changelogPage(s.to))
-	}
+	pages := []string{changelogPage(release.Previous), changelogPage(release.Current)}
 	index := readPage(t, "CHANGELOG.md")
 	for _, page := range pages {
 		if !strings.Contains(index, "]("+page+")") {
@@ -58,61 +56,44 @@ func TestChangelogPagesAreIndexedAndHaveKnownHeadings(t *testing.T) {
 	}
 }
 
-// TestChangelog verifies that each "Upgrading from" section of the changelog has the notes of its step.
+// TestChangelog verifies that the section "Upgrading from" of this release's page has the notes.
 func TestChangelog(t *testing.T) {
-	nextHeading := regexp.MustCompile(`\n###? `)
-	for _, s := range steps() {
-		page, heading := changelogPage(s.to), "\n### Upgrading from "+s.from+"\n"
-		have := readPage(t, page)
-		head, rest, _ := strings.Cut(have, heading)
-		next := nextHeading.FindStringIndex(rest)
-		if next == nil {
-			t.Fatalf("%s needs the heading %q, followed by another section", page, strings.TrimSpace(heading))
+	page, heading := changelogPage(release.Current), "\n### Upgrading from "+release.Previous+"\n"
+	have := readPage(t, page)
+	head, rest, _ := strings.Cut(have, heading)
+	next := regexp.MustCompile(`\n###? `).FindStringIndex(rest)
+	if next == nil {
+		t.Fatalf("%s needs the heading %q, followed by another section", page, strings.TrimSpace(heading))
+	}
+	want := head + heading + checklist() + rest[next[0]:]
+	if *update {
+		if err := os.WriteFile(repository+page, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
 		}
-		want := head + heading + changelogSection(s) + rest[next[0]:]
-		if *update {
-			if err := os.WriteFile(repository+page, []byte(want), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		} else if have != want {
-			t.Errorf("%s does not match the notes; run: go test ./cmd/lictor/command/upgrade -run TestChangelog -update", page)
-		}
+	} else if have != want {
+		t.Errorf("%s does not match the notes; run: go test ./cmd/lictor/command/upgrade -run TestChangelog -update", page)
 	}
 }
 
-func changelogSection(s step) string {
-	if len(s.areas) == 0 {
-		return "\n<!-- Generated from cmd/lictor/command/upgrade/notes.go. -->\n\nThere are no upgrade notes.\n"
-	}
+func checklist() string {
 	relativeLinks := strings.NewReplacer("](docs/", "](../", "](", "](../../")
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n<!-- Generated from cmd/lictor/command/upgrade/notes%s.go. -->\n", strings.ReplaceAll(s.to, ".", ""))
-	for _, a := range s.areas {
-		fmt.Fprintf(&b, "\n#### %s\n\n", a.title)
-		for _, n := range a.notes {
-			fmt.Fprintf(&b, "- *%s:* %s\n", n.when, relativeLinks.Replace(n.text))
+	b.WriteString("\n<!-- Generated from cmd/lictor/preflight/notes.go. -->\n")
+	for _, group := range []struct {
+		impact preflight.Impact
+		title  string
+	}{
+		{preflight.Blocking, "Steps on which the check blocks"},
+		{preflight.Breaking, "Other changes that can stop something"},
+		{preflight.Minor, "Changes that stop nothing"},
+	} {
+		notes := slices.DeleteFunc(preflight.Notes(), func(n preflight.Note) bool { return n.Impact != group.impact })
+		if len(notes) > 0 {
+			fmt.Fprintf(&b, "\n#### %s\n\n", group.title)
+		}
+		for _, n := range notes {
+			fmt.Fprintf(&b, "- [ ] *%s:* %s\n", n.When, relativeLinks.Replace(n.Text))
 		}
 	}
 	return b.String()
-}
-
-func TestStepsLeadToTheCurrentRelease(t *testing.T) {
-	reached, ids := firstRelease, map[string]bool{}
-	for _, s := range steps() {
-		if s.from != reached {
-			t.Errorf("the step to %s starts at %s, want %s", s.to, s.from, reached)
-		}
-		reached = s.to
-		for _, a := range s.areas {
-			for _, n := range a.notes {
-				if ids[n.id] {
-					t.Errorf("two notes have the ID %s", n.id)
-				}
-				ids[n.id] = true
-			}
-		}
-	}
-	if reached != release.Current {
-		t.Errorf("the last step leads to %s, want %s", reached, release.Current)
-	}
 }

@@ -1,5 +1,4 @@
-// Package upgrade implements "lictor operator upgrade check". It holds the upgrade notes of each release, with the conditions under
-// which they apply. The "Upgrading from" sections in docs/changelog are generated from them.
+// Package upgrade implements "lictor operator upgrade check". Its notes are in package preflight.
 package upgrade
 
 import (
@@ -8,10 +7,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net/url"
+	"strings"
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/preflight"
+	"lictor/internal/apiclient"
 	"lictor/internal/foundation/release"
 )
 
@@ -34,12 +35,12 @@ func NewCheck(validate Validator) func(*flag.FlagSet, *cli.Console) cli.RunFunc 
 			if *from != "" && !(release.AtLeast(*from, release.Previous) && release.AtLeast(release.Current, *from)) {
 				return cli.Failf("Invalid -from %q: name a release from %s to %s", *from, release.Previous, release.Current)
 			}
-			k, err := connect(func(path string, query url.Values) ([]byte, error) { return fetch(ctx, cl, path, query) })
+			k, err := connect(ctx, cl)
 			if err != nil {
 				return cli.Failf("Error querying agent: %w", err)
 			}
-			if dc := r.Connection().Datacenter; dc != "" && dc != k.self.Config.Datacenter {
-				return cli.Failf("The agent is in datacenter %q. To check %q, send the command to one of its agents.", k.self.Config.Datacenter, dc)
+			if dc := r.Connection().Datacenter; dc != "" && dc != k.Datacenter {
+				return cli.Failf("The agent is in datacenter %q. To check %q, send the command to one of its agents.", k.Datacenter, dc)
 			}
 			result := newReport(k)
 			if len(paths) > 0 {
@@ -56,10 +57,24 @@ func NewCheck(validate Validator) func(*flag.FlagSet, *cli.Console) cli.RunFunc 
 	}
 }
 
+func connect(ctx context.Context, cl *apiclient.Client) (*preflight.Cluster, error) {
+	k, err := preflight.Open(ctx, cl)
+	switch {
+	case err != nil:
+		return nil, err
+	case k.Release == "":
+		return nil, errors.New("it is not a Lictor agent: for Consul, run \"lictor migrate check\"")
+	case !release.Valid(k.Release):
+		return nil, fmt.Errorf("its version %q names no release: use another agent", k.Release)
+	}
+	return k, nil
+}
+
 // checkFiles validates the configuration files, and makes them the configuration that the notes inspect.
-func (r *report) checkFiles(k *cluster, validate Validator, paths []string) {
+func (r *report) checkFiles(k *preflight.Cluster, validate Validator, paths []string) {
 	loaded, err := validate(config.Options{Paths: paths})
 	if err == nil {
+		k.Files = loaded
 		r.Files, r.ConfigWarnings = filesAccepted, append(r.ConfigWarnings, loaded.Warnings...)
 		return
 	}
@@ -72,12 +87,20 @@ func (r *report) checkFiles(k *cluster, validate Validator, paths []string) {
 }
 
 // checkReleases counts the members of each release, and chooses the starting point unless from is set.
-func (r *report) checkReleases(k *cluster, from string) {
-	members, err := k.members()
-	oldest := k.release
+func (r *report) checkReleases(k *preflight.Cluster, from string) {
+	members, err := k.Members()
+	oldest := k.Release
 	var older, newer []string
+	if !release.AtLeast(k.Release, release.Previous) { // the list may lack the agent, or its release
+		older = append(older, k.Node)
+	}
 	for _, m := range members {
-		r.Members[cmp.Or(m.Release, "unknown")]++
+		if m.Name == k.Node {
+			m.Release = k.Release
+		} else if !release.Valid(m.Release) {
+			m.Release = consul
+		}
+		r.Members[m.Release]++
 		switch {
 		case m.Release == consul:
 		case !release.AtLeast(m.Release, release.Previous):
@@ -97,14 +120,14 @@ func (r *report) checkReleases(k *cluster, from string) {
 	r.From = cmp.Or(from, oldest)
 	if err != nil && from == "" {
 		r.From = release.Previous
-		r.Unchecked = append(r.Unchecked, finding{ID: releasesID, Area: "Members", When: before,
+		r.Unchecked = append(r.Unchecked, finding{ID: releasesID, Area: "Members", When: preflight.Before,
 			Text: "The oldest release is assumed to be " + release.Previous + ". If you know it, pass -from.", Error: err.Error()})
 	}
 }
 
 // checkServers finds out whether a server can be restarted without an outage.
-func (r *report) checkServers(k *cluster) {
-	state, err := get[struct {
+func (r *report) checkServers(k *preflight.Cluster) {
+	state, err := preflight.Get[struct {
 		Healthy          bool
 		FailureTolerance int
 		Servers          map[string]struct {
@@ -113,7 +136,7 @@ func (r *report) checkServers(k *cluster) {
 		}
 	}](k, "/v1/operator/autopilot/state", nil)
 	if err != nil {
-		r.Unchecked = append(r.Unchecked, finding{ID: "servers", Area: "Servers", When: before,
+		r.Unchecked = append(r.Unchecked, finding{ID: "servers", Area: "Servers", When: preflight.Before,
 			Text: "Make sure that all servers are healthy, and that the cluster can spare one.", Error: err.Error()})
 		return
 	}
@@ -133,35 +156,33 @@ func (r *report) checkServers(k *cluster) {
 	}
 }
 
-// checkNotes sorts the notes of the releases after r.From by whether they apply.
-func (r *report) checkNotes(k *cluster) {
-	for _, step := range steps() {
-		if release.AtLeast(r.From, step.to) {
-			continue
-		}
-		for _, a := range step.areas {
-			for _, n := range a.notes {
-				r.add(k, finding{ID: n.id, Release: step.to, Area: a.title, When: n.when, Text: plainText(n.text)}, n.applies)
-			}
-		}
+// checkNotes sorts the notes by whether they apply. None does once all members run this release.
+func (r *report) checkNotes(k *preflight.Cluster) {
+	if release.AtLeast(r.From, release.Current) {
+		return
+	}
+	for _, result := range k.CheckUpgrade() {
+		r.add(result)
 	}
 }
 
-func (r *report) add(k *cluster, f finding, applies predicate) {
-	if applies == nil {
-		r.Manual = append(r.Manual, f)
-		return
+func (r *report) add(result preflight.Result) {
+	f := finding{ID: result.ID, Release: release.Current, Area: result.Area, When: result.When, Text: result.PlainText(), Triggers: result.Triggers}
+	if result.Err != nil {
+		f.Error = result.Err.Error()
 	}
-	triggers, err := applies(k)
-	if f.Triggers = triggers; err != nil {
-		f.Error = err.Error()
+	if result.Blocks() {
+		f.blocks = true
+		r.Blockers = append(r.Blockers, fmt.Sprintf("Found %s. %s", strings.Join(f.Triggers, "; "), f.Text))
 	}
-	switch {
-	case len(triggers) > 0:
+	switch result.Verdict {
+	case preflight.Applies:
 		r.Applies = append(r.Applies, f)
-	case err != nil:
+	case preflight.Unchecked:
 		r.Unchecked = append(r.Unchecked, f)
-	default:
+	case preflight.Manual:
+		r.Manual = append(r.Manual, f)
+	case preflight.NotApplicable:
 		r.NotApplicable = append(r.NotApplicable, f.ID)
 	}
 }

@@ -2,9 +2,11 @@ package upgrade
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -20,6 +22,22 @@ import (
 	"lictor/internal/foundation/release"
 )
 
+// A fixture is a server of the previous release with ACLs, in a datacenter that uses no feature. It maps paths to other responses.
+type fixture map[string]string
+
+func selfOf(version string, acls bool) string {
+	return fmt.Sprintf(`{"Config":{"Datacenter":"dc1","NodeName":"s1","Version":"1.21.4"},"Stats":{"build":{"lictor":%q}},
+		"DebugConfig":{"ServerMode":true,"ACLsEnabled":%t,"ACLDefaultPolicy":"allow"}}`, version, acls)
+}
+
+func (f fixture) body(path string) string {
+	empty := fixture{
+		"/v1/agent/self": selfOf(release.Previous+"-dev", true), "/v1/catalog/services": `{}`, "/v1/operator/upgrade": `{"Finalized":true}`,
+		"/v1/operator/autopilot/state": `{"Healthy":true,"FailureTolerance":1}`,
+	}
+	return cmp.Or(f[path], empty[path], `[]`)
+}
+
 // run runs the command against the fixture. A body that is a number is sent as the status, and one that starts with "~" as filtered by ACLs.
 func (f fixture) run(t *testing.T, args ...string) (output string, code int) {
 	t.Helper()
@@ -27,7 +45,7 @@ func (f fixture) run(t *testing.T, args ...string) (output string, code int) {
 		if r.Method != http.MethodGet {
 			t.Errorf("the command sent %s %s", r.Method, r.URL)
 		}
-		body, filtered := strings.CutPrefix(f.body(r.URL.Path, r.URL.Query()), "~")
+		body, filtered := strings.CutPrefix(f.body(r.URL.Path), "~")
 		if filtered {
 			w.Header().Set("X-Consul-Results-Filtered-By-ACLs", "true")
 		}
@@ -53,7 +71,7 @@ func (f fixture) run(t *testing.T, args ...string) (output string, code int) {
 }
 
 func TestExitCodes(t *testing.T) {
-	const state, token, from = "/v1/operator/autopilot/state", "-token=a", "-from=0.4.0"
+	const state, members, self, token = "/v1/operator/autopilot/state", "/v1/agent/members", "/v1/agent/self", "-token=a"
 	file := func(text string) string {
 		path := filepath.Join(t.TempDir(), "agent.hcl")
 		if err := os.WriteFile(path, []byte("data_dir = \"data\"\nbind_addr = \"127.0.0.1\"\n"+text), 0o600); err != nil {
@@ -67,25 +85,29 @@ func TestExitCodes(t *testing.T) {
 		code    int
 		output  string
 	}{
-		"nothing applies":    {fixture{}, []string{token, from}, 0, "Can spare a server:  yes"},
-		"manual notes":       {fixture{}, []string{token, from}, 0, "on every agent's configuration.\n"},
-		"no ACLs, no token":  {setting(`"ACLsEnabled":false`), []string{from}, 0, "Not checked: 0."},
-		"valid files":        {fixture{}, []string{token, from, file("")}, 0, "the files are valid"},
-		"a note applies":     {policy(`{"acl": "read" "mesh": "read"}`), []string{token, from}, exitNotesApply, `found: policies that would be refused: ["app"]`},
-		"denied":             {route("/v1/acl/policies", "403"), []string{token, from}, exitUnchecked, "could not check: GET /v1/acl/policies"},
-		"filtered":           {route("/v1/catalog/services "+isSidecar, "~{}"), []string{token}, exitUnchecked, "ACLs hide some results"},
-		"anonymous":          {fixture{}, []string{from}, exitUnchecked, "without a token"},
-		"members hidden":     {route("/v1/agent/members", "~[]"), []string{token}, exitUnchecked, "Upgrade from 0.1.0 (assumed) to"},
-		"invalid response":   {route("/v1/acl/policies", "<html>"), []string{token, from}, exitUnchecked, "invalid response"},
-		"servers unknown":    {route(state, "500"), []string{token, from}, exitUnchecked, "Can spare a server:  could not check"},
-		"single server":      {route(state, `{"Healthy":true}`), []string{token, from}, exitBlocked, "loses the quorum"},
-		"unhealthy server":   {route(state, `{"FailureTolerance":1,"Servers":{"a":{"Name":"s2"}}}`), []string{token, from}, exitBlocked, `["s2"]`},
-		"invalid files":      {fixture{}, []string{token, from, file("nope = 1")}, exitBlocked, "agent.hcl:3: nope"},
-		"later member":       {route("/v1/agent/members", `[{"Name":"s2","Release":"9.0.0"}]`), []string{token, from}, exitBlocked, "a later release"},
-		"invalid -from":      {fixture{}, []string{"-from=0.3"}, cli.ExitFailure, "Invalid -from"},
-		"future -from":       {fixture{}, []string{"-from=9.0.0"}, cli.ExitFailure, "Invalid -from"},
-		"another datacenter": {fixture{}, []string{token, "-datacenter=dc2"}, cli.ExitFailure, "one of its agents"},
-		"Consul":             {route("/v1/agent/self", `{}`), nil, cli.ExitFailure, "migrate check"},
+		"nothing applies":    {nil, []string{token}, 0, "Can spare a server:  yes"},
+		"manual notes":       {nil, []string{token}, 0, "remove the surplus slash.\n"},
+		"no ACLs, no token":  {fixture{self: selfOf(release.Previous, false)}, nil, 0, "Not checked: 0."},
+		"valid files":        {nil, []string{token, file("")}, 0, "the files are valid"},
+		"not finalized":      {fixture{"/v1/operator/upgrade": `{"Finalized":false}`}, []string{token}, exitNotesApply, "found: the datacenter is not finalized"},
+		"denied":             {fixture{"/v1/acl/policies": "403"}, []string{token}, exitUnchecked, "could not check: GET /v1/acl/policies"},
+		"filtered":           {fixture{"/v1/catalog/services": "~{}"}, []string{token}, exitUnchecked, "ACLs hide some results"},
+		"anonymous":          {nil, nil, exitUnchecked, "without a token"},
+		"members hidden":     {fixture{members: "~[]"}, []string{token}, exitUnchecked, "Upgrade from " + release.Previous + " (assumed) to"},
+		"invalid response":   {fixture{"/v1/acl/policies": "<html>"}, []string{token}, exitUnchecked, "invalid response"},
+		"servers unknown":    {fixture{state: "500"}, []string{token}, exitUnchecked, "Can spare a server:  could not check"},
+		"single server":      {fixture{state: `{"Healthy":true}`}, []string{token}, exitBlocked, "loses the quorum"},
+		"unhealthy server":   {fixture{state: `{"FailureTolerance":1,"Servers":{"a":{"Name":"s2"}}}`}, []string{token}, exitBlocked, `["s2"]`},
+		"invalid files":      {nil, []string{token, file("nope = 1")}, exitBlocked, "agent.hcl:3: nope"},
+		"a step is missing":  {widerDeny(), []string{token}, exitBlocked, `- Found policy "app"`},
+		"later member":       {fixture{members: `[{"Name":"s2","Release":"9.0.0"}]`}, []string{token}, exitBlocked, "a later release"},
+		"earlier member":     {fixture{members: `[{"Name":"c1","Release":"0.11.0"}]`}, []string{token}, exitBlocked, release.Previous + ` first: ["c1"]`},
+		"earlier agent":      {fixture{self: selfOf("0.3.0", true), members: "403"}, []string{token}, exitBlocked, release.Previous + ` first: ["s1"]`},
+		"invalid -from":      {nil, []string{"-from=0.3"}, cli.ExitFailure, "Invalid -from"},
+		"earlier -from":      {nil, []string{"-from=0.11.0"}, cli.ExitFailure, "Invalid -from"},
+		"future -from":       {nil, []string{"-from=9.0.0"}, cli.ExitFailure, "Invalid -from"},
+		"another datacenter": {nil, []string{token, "-datacenter=dc2"}, cli.ExitFailure, "one of its agents"},
+		"Consul":             {fixture{self: `{}`}, nil, cli.ExitFailure, "migrate check"},
 	} {
 		if output, code := c.fixture.run(t, c.args...); code != c.code || !strings.Contains(output, c.output) {
 			t.Errorf("%s: want exit code %d and %q, got %d:\n%s", name, c.code, c.output, code, output)
@@ -106,43 +128,27 @@ func hasID(all []finding, id string) bool {
 	return slices.ContainsFunc(all, func(f finding) bool { return f.ID == id })
 }
 
-func TestStartsAtTheOldestMember(t *testing.T) {
-	for _, c := range []struct {
-		agent, member, from string
-		assumed             bool
-	}{
-		{"0.7.1", `"Release":"0.7.1"`, "0.7.1", false},
-		{"0.7.1", `"Release":"0.7.0"`, "0.7.0", false},
-		{"0.7.0-dev", `"Release":"0.7.1"`, "0.7.0", false},
-		{"0.3.0-dev", `"Tags":{"build":"1.21.4:c60bc282"}`, "0.3.0", false},
-		{"0.4.0-dev", `"Release":"0.3.0"`, "0.3.0", false},
-		{"0.4.0-dev", `"Release":"0.2.0","Status":3`, "0.4.0", false},
-		{"0.4.0-dev", `"Release":"0.2.0","Status":4`, "0.2.0", false},
-		{"0.4.0-dev", `"Tags":{"build":"1.21.4:"}`, "0.1.0", false},
-		{"0.4.0-dev", `"Tags":{"build":"1.21.4:12345678"}`, "0.4.0", false},
-		{"0.3.0-dev", `"Tags":{"build":"1.16.0:12345678"}`, "0.3.0", false},
-		{"0.3.0-dev", `"Tags":{"build":"1.21.4:aaaaaaaa"}`, "0.3.0", false},
-		{"0.3.0-dev", `"Tags":{"build":"1.21.4:8fc11c4e"}`, "0.2.0", false},
-		{"0.3.0-dev", `"Tags":{"build":"1.21.4:12345678","role":"consul"}`, "0.2.0", false},
-		{"0.3.0-dev", `"Tags":{"build":"1.21.4:12345678"}`, "0.1.0", true},
-	} {
-		r := route("/v1/agent/self", selfOf(c.agent, "")).with("/v1/agent/members", `[{"Name":"n2",`+c.member+`}]`).
-			with("/v1/operator/upgrade", `{"Servers":[{"Name":"n2","Release":"0.2.0"}]}`).report(t)
-		if r.From != c.from || hasID(r.Unchecked, "releases") != c.assumed {
-			t.Errorf("agent %s, member %s: starts at %s with %v unchecked, want %s", c.agent, c.member, r.From, r.Unchecked, c.from)
-		}
-		if got, want := hasID(r.Manual, "windows-recovery"), release.AtLeast("0.2.0", c.from); got != want {
-			t.Errorf("from %s: listing the notes of 0.3.0 is %t, want %t", r.From, got, want)
-		}
+func widerDeny() fixture {
+	return fixture{"/v1/acl/policies": `[{"ID":"1"}]`, "/v1/acl/policy/1": `{"Name":"app","Rules":"key_prefix \"app/*\" { policy = \"deny\" }"}`}
+}
+
+func TestBlockingNoteKeepsItsIDInJSON(t *testing.T) {
+	if r := widerDeny().report(t); len(r.Blockers) != 1 || !hasID(r.Applies, "wider-denies") {
+		t.Errorf("got the blockers %q and the notes %v", r.Blockers, r.Applies)
 	}
 }
 
-func TestMissingRouteDecidesOnlyWithAnOldServer(t *testing.T) {
-	for build, unchecked := range map[string]bool{"8fc11c4e": false, "835bec73": true} {
-		r := route("/v1/agent/self", selfOf("0.2.0-dev", "")).with("/v1/operator/quota", "404").
-			with("/v1/agent/members", `[{"Name":"s2","Status":1,"Tags":{"role":"consul","build":"1.21.4:`+build+`"}}]`).report(t)
-		if hasID(r.Unchecked, "quota-wildcard") != unchecked || slices.Contains(r.NotApplicable, "quota-wildcard") == unchecked {
-			t.Errorf("with a server of %s, unchecked are %v and not applicable are %v", build, r.Unchecked, r.NotApplicable)
+func TestStartsAtTheOldestMember(t *testing.T) {
+	for member, from := range map[string]string{
+		`"Release":"` + release.Current + `"`:             release.Current,
+		`"Release":"` + release.Previous + `"`:            release.Previous,
+		`"Release":"` + release.Previous + `","Status":4`: release.Previous, // failed
+		`"Release":"0.11.0","Status":3`:                   release.Current,  // left
+		`"Tags":{"build":"1.16.4:"}`:                      release.Current,
+	} {
+		r := fixture{"/v1/agent/self": selfOf(release.Current, true), "/v1/agent/members": `[{"Name":"n2",` + member + `}]`}.report(t)
+		if r.From != from || len(r.Blockers) > 0 || hasID(r.Manual, "doubled-slash") != (from == release.Previous) {
+			t.Errorf("with the member %s: want the notes from %s, got %+v", member, from, r)
 		}
 	}
 }

@@ -3,11 +3,11 @@ package upgrade
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/preflight"
 	"lictor/internal/foundation/release"
 )
 
@@ -25,6 +25,8 @@ const (
 	filesRejected = "rejected"
 )
 
+const consul = "Consul" // in place of a release
+
 // releasesID identifies the finding that the oldest release among the members is unknown.
 const releasesID = "releases"
 
@@ -37,6 +39,8 @@ type finding struct {
 	Text     string
 	Triggers []string `json:",omitempty"` // the settings and objects that make the note apply
 	Error    string   `json:",omitempty"` // why the check is incomplete
+
+	blocks bool // it is also among the blockers
 }
 
 // A report is the output of the command.
@@ -55,9 +59,9 @@ type report struct {
 	NotApplicable  []string  // IDs
 }
 
-func newReport(k *cluster) *report {
+func newReport(k *preflight.Cluster) *report {
 	return &report{
-		To: release.Current, Datacenter: k.self.Config.Datacenter, Agent: k.self.Config.NodeName, Members: map[string]int{}, Files: filesNotGiven,
+		To: release.Current, Datacenter: k.Datacenter, Agent: k.Node, Members: map[string]int{}, Files: filesNotGiven,
 		ConfigWarnings: []string{}, Blockers: []string{}, Applies: []finding{}, Unchecked: []finding{}, Manual: []finding{}, NotApplicable: []string{},
 	}
 }
@@ -86,14 +90,15 @@ func (r *report) print(c *cli.Console) {
 	})
 	section(c, "Blockers", r.Blockers, func(text string) { c.Printf("- %s\n", cli.Printable(text)) })
 	section(c, "Configuration warnings", r.ConfigWarnings, func(text string) { c.Printf("- %s\n", cli.Printable(text)) })
-	section(c, "Notes that apply", byTime(r.Applies), func(f finding) { f.print(c, f.Text) })
+	others := slices.DeleteFunc(byTime(r.Applies), func(f finding) bool { return f.blocks && f.Error == "" })
+	section(c, "Notes that apply", others, func(f finding) { f.print(c, f.Text) })
 	section(c, "Could not check", byTime(r.Unchecked), func(f finding) { f.print(c, f.Text) })
 	section(c, "Decide for yourself (docs/changelog and -format=json have the full text)", byTime(r.Manual), func(f finding) {
 		sentence, _, _ := strings.Cut(f.Text, ". ")
 		f.print(c, strings.TrimSuffix(sentence, ".")+".")
 	})
 	c.Printf("\nBlockers: %d. Notes that apply: %d. Not checked: %d. To decide: %d. Not applicable: %d.\n",
-		len(r.Blockers), len(r.Applies), len(r.Unchecked), len(r.Manual), len(r.NotApplicable))
+		len(r.Blockers), len(others), len(r.Unchecked), len(r.Manual), len(r.NotApplicable))
 }
 
 func section[T any](c *cli.Console, title string, items []T, printItem func(T)) {
@@ -107,7 +112,7 @@ func section[T any](c *cli.Console, title string, items []T, printItem func(T)) 
 
 // byTime returns the findings in the order in which the operator acts on them.
 func byTime(all []finding) []finding {
-	order := []string{before, during, after}
+	order := []string{preflight.Before, preflight.During, preflight.After}
 	return slices.SortedStableFunc(slices.Values(all), func(a, b finding) int { return slices.Index(order, a.When) - slices.Index(order, b.When) })
 }
 
@@ -158,19 +163,4 @@ func (r *report) describeFiles() string {
 		return "the files are valid. Other agents' settings were not checked"
 	}
 	return fmt.Sprintf("files %s, so only the settings that the agent %q shows were checked", r.Files, r.Agent)
-}
-
-var markdownLink = regexp.MustCompile(`\[([^\]]+)\]\(([^)]+)\)`)
-
-// plainText converts the Markdown of a note for a terminal. The targets of its links follow the text.
-func plainText(markdown string) string {
-	var pages []string
-	for _, link := range markdownLink.FindAllStringSubmatch(markdown, -1) {
-		pages = append(pages, link[2])
-	}
-	text := strings.ReplaceAll(markdownLink.ReplaceAllString(markdown, "$1"), "**", "")
-	if len(pages) > 0 {
-		text += " See " + strings.Join(pages, " and ")
-	}
-	return text
 }

@@ -1,0 +1,173 @@
+package preflight
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/mesh/configentry"
+)
+
+// These predicates find the calls that the new defaults of the mesh deny.
+
+type intentionsByDestination map[string][]*configentry.Intention
+
+func (k *Cluster) intentions() (intentionsByDestination, error) {
+	list, err := Get[[]*configentry.Intention](k, "/v1/connect/intentions", nil)
+	all := intentionsByDestination{}
+	for _, i := range list {
+		all[i.DestinationName] = append(all[i.DestinationName], i)
+	}
+	return all, err
+}
+
+// matching returns the intentions to a service and to "*".
+func (all intentionsByDestination) matching(destination string) []*configentry.Intention {
+	return slices.Concat(all[destination], all[wildcard])
+}
+
+// covers reports whether an intention matches a call within the cluster.
+func (all intentionsByDestination) covers(c call) bool {
+	return slices.ContainsFunc(all.matching(c.destination), func(i *configentry.Intention) bool {
+		return i.SourcePeer == "" && (i.SourceName == c.source || i.SourceName == wildcard)
+	})
+}
+
+// leavesRequestsToDefault reports whether an intention has permissions, of which none matches every request.
+func leavesRequestsToDefault(i *configentry.Intention) bool {
+	return len(i.Permissions) > 0 && !slices.ContainsFunc(i.Permissions, func(p *configentry.Permission) bool {
+		return p.HTTP == nil || (p.HTTP.PathPrefix == "/" && len(p.HTTP.Header) == 0 && len(p.HTTP.Methods) == 0)
+	})
+}
+
+// intentionPolicy is the default_intention_policy with which the agent will start.
+func (k *Cluster) intentionPolicy() string {
+	if k.Files != nil && k.Files.Config.Mesh.Intentions != "" {
+		return k.Files.Config.Mesh.Intentions
+	}
+	return k.running.DefaultIntentionPolicy
+}
+
+// deniesIntentions reports whether the agent's own settings deny by default. On a server, that is the default of the datacenter.
+func (k *Cluster) deniesIntentions() bool {
+	if policy := k.intentionPolicy(); policy != "" {
+		return policy == configentry.Deny
+	}
+	return k.running.deniesByACLs()
+}
+
+// byDefault is the traffic to some proxies that the default policy decides.
+type byDefault struct {
+	calls       []string // without an intention
+	permissions []string // the intentions that leave requests to the default
+	undeclared  []string // the destinations that transparent proxies may call without an intention
+}
+
+// trafficByDefault inspects the traffic to the proxies on some nodes.
+func (k *Cluster) trafficByDefault(nodes []string) (d byDefault, err error) {
+	t, topologyErr := k.topology()
+	served := t.servedOn(nodes)
+	if len(served) == 0 {
+		return d, topologyErr
+	}
+	intentions, err := k.intentions()
+	if err != nil {
+		return d, err // a hidden intention may cover any call
+	}
+	for _, c := range t.calls {
+		if served[c.destination] && !intentions.covers(c) {
+			d.calls = append(d.calls, c.String())
+		}
+	}
+	for service := range served {
+		for _, i := range intentions[service] {
+			if leavesRequestsToDefault(i) {
+				d.permissions = append(d.permissions, call{i.SourceName, service}.String())
+			}
+		}
+		if t.transparent && !intentions.covers(call{wildcard, service}) {
+			d.undeclared = append(d.undeclared, service)
+		}
+	}
+	return d, topologyErr
+}
+
+const (
+	withoutIntention = "upstreams without an intention"
+	withOpenEnd      = "intentions whose permissions leave requests to the default"
+)
+
+// denied returns the result of a predicate for traffic that will be denied.
+func (d byDefault) denied(err error) ([]string, error) {
+	if err == nil && len(d.undeclared) > 0 {
+		err = fmt.Errorf("transparent proxies need not name their upstreams, so review the callers of %s", cli.QuoteNames(d.undeclared))
+	}
+	return slices.Concat(found(withoutIntention, d.calls), found(withOpenEnd, d.permissions)), err
+}
+
+// clientsInheritDeny is exact on a client agent. A server cannot see the settings of client agents: it still names the upstreams
+// without an intention, because such a call either stops or never worked. Lists of permissions are usual under default deny, so it
+// leaves those to the operator.
+func clientsInheritDeny(k *Cluster) ([]string, error) {
+	if !k.running.ServerMode {
+		return k.ownProxiesInheritDeny()
+	}
+	if !k.deniesIntentions() {
+		return nil, nil
+	}
+	clients, membersErr := k.memberNames(func(m Member) bool { return !m.IsServer() })
+	if len(clients) == 0 {
+		return nil, membersErr
+	}
+	d, err := k.trafficByDefault(clients)
+	err = cmp.Or(membersErr, err)
+	if len(d.permissions) > 0 || len(d.undeclared) > 0 {
+		err = cmp.Or(err, errUndecided)
+	}
+	return found(withoutIntention, d.calls), err
+}
+
+func (k *Cluster) ownProxiesInheritDeny() ([]string, error) {
+	if k.intentionPolicy() != "" || k.running.ACLDefaultPolicy == "deny" { // without ACLs, that key has a note of its own
+		return nil, nil
+	}
+	d, err := k.trafficByDefault([]string{k.Node})
+	if len(d.calls)+len(d.permissions)+len(d.undeclared) == 0 {
+		return nil, err
+	}
+	denies, serversErr := k.serversDeny()
+	if !denies {
+		return nil, serversErr
+	}
+	return d.denied(err)
+}
+
+// serversDeny asks the servers about a call that only an intention from "*" to "*" can match.
+func (k *Cluster) serversDeny() (bool, error) {
+	const unused = "no-such-service"
+	intentions, err := k.intentions()
+	if err != nil {
+		return false, err
+	}
+	if intentions.covers(call{unused, unused}) {
+		return false, errUndecided
+	}
+	verdict, err := Get[struct{ Allowed bool }](k, "/v1/connect/intentions/check", url.Values{"source": {unused}, "destination": {unused}})
+	return err == nil && !verdict.Allowed, err
+}
+
+// deniesWithoutACLs takes a server's settings to be those of all agents.
+func deniesWithoutACLs(k *Cluster) ([]string, error) {
+	policy := k.running.ACLDefaultPolicy
+	if k.Files != nil {
+		policy = k.Files.Config.ACL.DefaultPolicy
+	}
+	if k.running.ACLsEnabled || policy != "deny" || k.intentionPolicy() != "" {
+		return nil, nil
+	}
+	nodes, membersErr := k.memberNames(func(m Member) bool { return k.running.ServerMode || m.Name == k.Node })
+	d, err := k.trafficByDefault(nodes)
+	return d.denied(cmp.Or(membersErr, err))
+}

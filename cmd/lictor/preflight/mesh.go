@@ -1,0 +1,138 @@
+package preflight
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"lictor/catalog"
+	"lictor/internal/filter"
+	"lictor/internal/foundation/consulversion"
+	"lictor/internal/mesh/configentry"
+)
+
+// These predicates inspect proxies, config entries and the mesh's CA.
+
+// A proxy is a sidecar or gateway in the catalog.
+type proxy struct {
+	Node, ServiceKind, ServiceName string
+	ServiceProxy                   catalog.Proxy
+}
+
+// proxies returns all proxies, ordered by name. Consul before 1.13 ignores the filter of the list, so all its services are read.
+func (k *Cluster) proxies() ([]proxy, error) {
+	query := url.Values{"filter": {`ServiceKind != ""`}}
+	services, listErr := Get[map[string][]string](k, "/v1/catalog/services", query)
+	instances, err := getEach[[]proxy](k, "/v1/catalog/service/", slices.Sorted(maps.Keys(services)), query)
+	return slices.Concat(instances...), cmp.Or(listErr, err)
+}
+
+// ifProxies leaves a note to the operator if the datacenter has proxies of one of the kinds.
+func ifProxies(kinds ...string) predicate {
+	return func(k *Cluster) ([]string, error) {
+		proxies, err := k.proxies()
+		if slices.ContainsFunc(proxies, func(p proxy) bool { return slices.Contains(kinds, p.ServiceKind) }) {
+			return nil, errUndecided
+		}
+		return nil, err
+	}
+}
+
+// entries returns the config entries of a kind. There are none if the agent's version of Consul lacks the kind.
+func entries[T any](k *Cluster, kind string) ([]T, error) {
+	if !consulversion.Of(k.version).HasKind(kind) {
+		return nil, nil
+	}
+	return Get[[]T](k, "/v1/config/"+kind, nil)
+}
+
+// refusedEntries applies to the stored entries that this release would refuse to write.
+func refusedEntries(kinds ...string) predicate {
+	return func(k *Cluster) (triggers []string, firstErr error) {
+		for _, kind := range kinds {
+			forms, err := entries[configentry.Form](k, kind)
+			firstErr = cmp.Or(firstErr, err)
+			for _, form := range forms {
+				e, err := configentry.Parse(form)
+				if err != nil {
+					continue // it has a field of a later Consul, which the trial import reports
+				}
+				err = configentry.Check(e)
+				triggers = append(triggers, foundIf(err != nil, "%s %q: %v", kind, e.Name, err)...)
+			}
+		}
+		return triggers, firstErr
+	}
+}
+
+func trustsCAForKeys(k *Cluster) ([]string, error) {
+	providers, err := entries[struct {
+		Name          string
+		JSONWebKeySet struct {
+			Remote struct {
+				URI         string
+				JWKSCluster struct{ TLSCertificates configentry.KeyTLS }
+			}
+		}
+	}](k, configentry.JWTProvider)
+	var names []string
+	for _, p := range providers {
+		remote := p.JSONWebKeySet.Remote
+		if strings.HasPrefix(strings.ToLower(remote.URI), "https:") && remote.JWKSCluster.TLSCertificates.TrustedCA != nil {
+			names = append(names, p.Name)
+		}
+	}
+	return found("JWT providers with TrustedCA", names), err
+}
+
+func hasRootWithChain(k *Cluster) ([]string, error) {
+	if proxies, err := k.proxies(); len(proxies) == 0 {
+		return nil, err
+	}
+	ca, err := Get[struct {
+		Roots []struct{ ID, RootCert string }
+	}](k, "/v1/connect/ca/roots", nil)
+	var ids []string
+	for _, root := range ca.Roots {
+		if strings.Count(root.RootCert, "-----BEGIN CERTIFICATE-----") > 1 {
+			ids = append(ids, root.ID)
+		}
+	}
+	return found("roots below another CA", ids), err
+}
+
+// subsetsLoseInstances lets the running servers select each subset that uses "matches", and applies this release's filter to the result.
+func subsetsLoseInstances(k *Cluster) (triggers []string, firstErr error) {
+	resolvers, firstErr := entries[struct {
+		Name    string
+		Subsets map[string]struct{ Filter string }
+	}](k, configentry.ServiceResolver)
+	for _, r := range resolvers {
+		for _, name := range slices.Sorted(maps.Keys(r.Subsets)) {
+			lost, err := k.lostInstances(r.Name, r.Subsets[name].Filter)
+			triggers = append(triggers, found(fmt.Sprintf("instances that leave the subset %q of %q", name, r.Name), lost)...)
+			firstErr = cmp.Or(firstErr, err)
+		}
+	}
+	return triggers, firstErr
+}
+
+func (k *Cluster) lostInstances(service, expression string) (ids []string, err error) {
+	if len(filter.MatchedKeys(expression)) == 0 {
+		return nil, nil
+	}
+	subset, err := catalog.NewFilter[*catalog.Entry](expression)
+	if err != nil {
+		return nil, fmt.Errorf("a subset of %q: %w", service, err)
+	}
+	selected, err := Get[[]*catalog.Entry](k, "/v1/health/connect/"+service, url.Values{"filter": {expression}})
+	for _, e := range selected {
+		if keep, _ := subset.Keep(e); !keep { // fails only for another row type
+			ids = append(ids, e.Node.Node+"/"+e.Service.ID)
+		}
+	}
+	return ids, err
+}
