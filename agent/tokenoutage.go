@@ -52,7 +52,7 @@ func (ar *aclResolver) resolutionError(az acl.Authorizer, err error) error {
 // heartbeatsRefused implements local.Config.HeartbeatsRefused. It also verifies the token itself, because the application may have
 // backed off, or its heartbeat may still be waiting.
 func (p process) heartbeatsRefused(secret string, within time.Duration) bool {
-	if !p.Cfg.ACL.Enabled {
+	if !p.acls.enabled() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, verificationTimeout)

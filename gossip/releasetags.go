@@ -6,7 +6,7 @@ import (
 	"lictor/internal/foundation/release"
 )
 
-// An agent advertises its release as the last word of the tag sf. A -dev server has ",dev," before it.
+// An agent advertises its release as the last word of the tag sf. A -dev server has ",dev," before it, and one that denies by default ",deny,".
 const (
 	tagRelease = "sf"
 	// Agents of 0.12.0 still send these two, which are only hidden.
@@ -15,6 +15,7 @@ const (
 
 	releasePrefix = "v"
 	devWord       = ",dev,"
+	denyWord      = ",deny,"
 
 	// unnumberedRelease stands for a Lictor agent that is too old to advertise its release.
 	unnumberedRelease = "0.0.0"
@@ -23,6 +24,9 @@ const (
 func (t Tags) encodeRelease(m map[string]string) {
 	if t.Release != "" {
 		m[tagRelease] = releasePrefix + t.Release
+		if t.Server && t.DefaultDeny {
+			m[tagRelease] = denyWord + m[tagRelease]
+		}
 		if t.Server && t.Dev {
 			m[tagRelease] = devWord + m[tagRelease]
 		}

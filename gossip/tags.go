@@ -93,6 +93,8 @@ type Tags struct {
 	TLS         bool
 	// Dev marks a -dev server, which stores no data. It is encoded with Release.
 	Dev bool
+	// DefaultDeny marks a server whose own configuration enables ACLs with default deny. It is encoded with Release.
+	DefaultDeny bool
 	// Features are the names of Consul's server features, sent as ft_NAME=1.
 	Features []string
 	// Sources is sent only in the WAN pool.
@@ -201,6 +203,7 @@ func ParseTags(m map[string]string) (Tags, bool) {
 		ReadReplica: m[tagReadReplica] == tagYes,
 		TLS:         m[tagTLS] == tagYes,
 		Dev:         strings.Contains(m[tagRelease], devWord),
+		DefaultDeny: strings.Contains(m[tagRelease], denyWord),
 		Features:    features(m),
 		Sources:     Sources(m[tagSources]),
 

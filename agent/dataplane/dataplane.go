@@ -36,14 +36,14 @@ func (s Services) Register(r grpc.ServiceRegistrar) {
 
 // An Authenticator resolves the token of a call.
 type Authenticator struct {
-	ACLsEnabled bool
+	ACLsEnabled func() bool
 	Resolve     func(ctx context.Context, token string) (acl.Authorizer, error)
 }
 
 // authenticate requires a real token, unless ACLs are disabled. The agent's default token never applies.
 func (a Authenticator) authenticate(ctx context.Context) (acl.Authorizer, error) {
 	az, err := a.Resolve(ctx, grpcserver.Token(ctx))
-	if err == nil && a.ACLsEnabled && az.Accessor() == "" {
+	if err == nil && a.ACLsEnabled() && az.Accessor() == "" {
 		return nil, status.Error(codes.Unauthenticated, "an ACL token is required")
 	}
 	return az, statusOf(err)

@@ -45,7 +45,7 @@ func withCluster(t *testing.T, balance bool, test func(*fakeCluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &fakeCluster{t: t, changed: make(chan struct{}), servers: []Server{{Address: "a", WANAddress: "wan"}, {Address: "b"}, {Address: "c"}}}
 		c.discovery = NewDiscovery(DiscoveryConfig{Cluster: c, Balance: balance, Log: slog.New(slog.DiscardHandler),
-			Authenticator: Authenticator{ACLsEnabled: true, Resolve: c.resolve}})
+			Authenticator: Authenticator{ACLsEnabled: func() bool { return true }, Resolve: c.resolve}})
 		go c.discovery.Run(t.Context())
 		test(c)
 	})

@@ -23,7 +23,7 @@ type Logins struct {
 func (l Logins) Login(ctx context.Context, req *pbacl.LoginRequest) (resp *pbacl.LoginResponse, err error) {
 	c := call{datacenter: req.Datacenter, writes: "/v1/acl/login", arguments: map[string]string{"auth_method": req.AuthMethod}}
 	err = l.Gate.serve(ctx, c, func(ctx context.Context, h rpc.Header) error {
-		if !l.Gate.ACLsEnabled {
+		if !l.Gate.ACLsEnabled() {
 			return acl.ErrDisabled
 		}
 		token, err := aclstore.LoginMethod.Call(ctx, l.Caller, h, &aclstore.Login{AuthMethod: req.AuthMethod, BearerToken: req.BearerToken, Meta: req.Meta})
@@ -45,7 +45,7 @@ func (l Logins) Logout(ctx context.Context, req *pbacl.LogoutRequest) (*pbacl.Lo
 	c := call{token: req.Token, datacenter: req.Datacenter, writes: "/v1/acl/logout"}
 	return &pbacl.LogoutResponse{}, l.Gate.serve(ctx, c, func(ctx context.Context, h rpc.Header) error {
 		switch {
-		case !l.Gate.ACLsEnabled:
+		case !l.Gate.ACLsEnabled():
 			return acl.ErrDisabled
 		case req.Token == "":
 			return status.Error(codes.InvalidArgument, "token is required")

@@ -20,12 +20,15 @@ var ErrNotReplayed = rpc.Errorf(rpc.NoLeader, "%s (this server has not caught up
 	"which is acl.tokens.agent_recovery or the output of lictor cluster recovery-token)",
 	state.ErrNoLeader)
 
+// aclsEnabled reports whether this server resolves tokens now.
+func (s *Server) aclsEnabled() bool { return s.Settings.ACL.Enabled || s.InheritsDeny() }
+
 // barrier runs the rpc.Barrier that a request declares.
 func (p *replica) barrier(ctx context.Context, r *request) error {
 	if r.traits.Barrier == rpc.OwnBarrier && (r.peer != nil || r.demand.Remote) {
 		return p.Require(raftstore.Need{Use: raftstore.UseAdmission})
 	}
-	if !p.settings.ACL.Enabled {
+	if !p.aclsEnabled() {
 		return nil
 	}
 	switch r.traits.Barrier {

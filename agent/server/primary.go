@@ -94,7 +94,7 @@ func WrapPrimaryError(primary string, err error) error {
 
 // outboundToken returns the token to send to another datacenter. Local tokens are never sent: see enrollment.RemoteToken.
 func (s *Server) outboundToken(ctx context.Context, token string) (outbound string, ok bool) {
-	if token != "" && s.Settings.ACL.Enabled && s.services.acl.LocalSecret(ctx, token) {
+	if token != "" && s.aclsEnabled() && s.services.acl.LocalSecret(ctx, token) {
 		return enrollment.RemoteToken(s.Raft.DB().ReadUnwatched(), token)
 	}
 	return token, true

@@ -21,6 +21,7 @@ type replica struct {
 	route        *router.Router
 	gate         *restoreGate
 	quorum       *quorumStatus
+	aclsEnabled  func() bool
 	hasClusterID atomic.Bool // see awaitNewCluster
 }
 

@@ -69,7 +69,7 @@ type Barrier uint8
 const (
 	OwnBarrier    Barrier = iota + 1 // the handler runs a read barrier itself
 	NoBarrier                        // the reply is harmless enough for the local ACLs to decide
-	Public                           // no permission is needed, so the token is ignored while the server cannot verify it
+	Public                           // no permission is needed, so the token is ignored
 	BriefBarrier                     // wait briefly for the committed log, then let the local ACLs decide
 	ReadBarrier                      // wait for the committed log; without a leader, the local ACLs decide if they were ever current
 	WriteBarrier                     // wait for the committed log; without a leader, acl.down_policy decides

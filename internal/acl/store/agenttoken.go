@@ -11,7 +11,7 @@ import (
 // AgentToken returns a local token with the node's identity, for auto_config. It reuses an unmodified token from an earlier
 // call. The caller must have authenticated the node and validated its name.
 func (s *Service) AgentToken(ctx context.Context, node string) (*Token, error) {
-	if !s.Enabled {
+	if !s.enforced() {
 		return nil, acl.ErrDisabled
 	}
 	tx, err := s.read(ctx)

@@ -35,7 +35,7 @@ type PolicyRule struct{ Policy, Rule string }
 // Explain returns the rule and policy that decide a permission. It requires acl:read.
 func (s *Service) Explain(_ context.Context, az acl.Authorizer, req *ExplainRequest) (*Explanation, error) {
 	q := &acl.Permission{Resource: acl.Resource(req.Resource), Name: req.Name, Access: acl.Access(req.Access)}
-	if !s.Enabled {
+	if !s.enforced() {
 		return nil, acl.ErrDisabled
 	}
 	if !acl.Known(q.Resource, q.Access) {
@@ -61,7 +61,7 @@ func (s *Service) Explain(_ context.Context, az acl.Authorizer, req *ExplainRequ
 		return nil, acl.ErrNoToken
 	}
 	policies := effectivePolicies(tx, &t.Grants, s.Datacenter)
-	d := acl.Explain(sources(policies), s.Defaults, q)
+	d := acl.Explain(sources(policies), withInherited(s.Defaults, s.InheritsDeny), q)
 	e := &Explanation{AccessorID: t.AccessorID, Allowed: d.Allowed, Deciding: d.Deciding, Policy: d.Policy, Default: d.Default, Needed: d.Needed}
 	for _, rule := range d.Others {
 		e.Others = append(e.Others, PolicyRule(rule))

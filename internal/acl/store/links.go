@@ -32,7 +32,7 @@ func (l *TokenLinks) Resolution(datacenter string, now time.Time) *Resolution {
 
 // Links serves LinksQuery. It fails with acl.ErrNoToken if this datacenter has no current copy of the token.
 func (s Queries) Links(tx *state.Tx, _ acl.Authorizer, q *Self) (*TokenLinks, uint64, error) {
-	if !s.service.Enabled {
+	if !s.service.enforced() {
 		return nil, 0, acl.ErrDisabled
 	}
 	t := tokenByAccessor(tx, cmp.Or(q.accessor, AnonymousID))

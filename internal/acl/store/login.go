@@ -29,7 +29,7 @@ const (
 
 // loginMethod returns the named auth method and its verifier.
 func (s *Service) loginMethod(ctx context.Context, name string) (*AuthMethod, auth.Verifier, error) {
-	if !s.Enabled {
+	if !s.enforced() {
 		return nil, nil, acl.ErrDisabled
 	}
 	if s.Primary != "" && !s.TokenReplication {
@@ -91,7 +91,7 @@ func (s *Service) issueToken(ctx context.Context, m *AuthMethod, p *auth.Identit
 
 // Logout deletes the caller's token, which must come from a login.
 func (s *Service) Logout(ctx context.Context, az acl.Authorizer, _ *struct{}) (bool, error) {
-	if !s.Enabled {
+	if !s.enforced() {
 		return false, acl.ErrDisabled
 	}
 	tx, err := s.read(ctx)

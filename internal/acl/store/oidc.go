@@ -210,7 +210,7 @@ func (s *Service) oidcMethod(ctx context.Context, name string) (*AuthMethod, *oi
 
 // ListOIDC returns the names of the OIDC auth methods for a login form. It requires no permission.
 func (s *Service) ListOIDC(ctx context.Context, _ acl.Authorizer, _ *struct{}) ([]*OIDCMethodName, error) {
-	if !s.Enabled {
+	if !s.enforced() {
 		return nil, acl.ErrDisabled
 	}
 	return scan.Value(ctx, s.Log.DB(), nil, oidcMethodNames)

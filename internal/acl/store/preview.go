@@ -45,5 +45,5 @@ func (r *Resolver) Provisional(tx *state.Tx, secret string) (acl.Authorizer, err
 	if err != nil {
 		return nil, err
 	}
-	return &provisionalToken{r.authorizerOf(tx, t), acl.NewLease(0)}, nil
+	return &provisionalToken{r.authorizerOf(tx, t, r.defaults()), acl.NewLease(0)}, nil
 }

@@ -74,6 +74,9 @@ func HasReplicatedTokens(tx *state.Tx) bool {
 	return false
 }
 
+// HasTokens reports whether ACLs were bootstrapped here or in the primary datacenter.
+func HasTokens(tx *state.Tx) bool { return BootstrapIndex(tx) > 0 || HasReplicatedTokens(tx) }
+
 // HasOwnRows reports whether any role or policy was created, or any token besides the anonymous and the initial management token.
 func HasOwnRows(tx *state.Tx) bool {
 	for range Roles.All(tx) {

@@ -16,6 +16,8 @@ type Resolver struct {
 	DB         func() *state.DB
 	Datacenter string
 	Defaults   acl.Defaults
+	// InheritsDeny, if set, reports whether default deny replaces the default policy of Defaults for now.
+	InheritsDeny func() bool
 	// Secondary is set outside the primary datacenter. LocalOnly ignores global tokens: without token replication, any stored
 	// ones are stale.
 	Secondary, LocalOnly bool
@@ -41,6 +43,9 @@ type watchedToken struct {
 	watch   *state.WatchSet
 	expires time.Time // zero: never
 
+	resolver *Resolver
+	defaults acl.Defaults // those that it was compiled with
+
 	watched atomic.Bool // Ended was called
 	once    sync.Once   // starts the goroutine that closes done
 	done    chan struct{}
@@ -56,7 +61,7 @@ var (
 
 // Fresh implements acl.Revocable.
 func (r *watchedToken) Fresh() bool {
-	return !r.watch.Fired() && r.ctx.Err() == nil
+	return !r.watch.Fired() && r.ctx.Err() == nil && r.defaults == r.resolver.defaults()
 }
 
 // Ended implements acl.Revocable. The first call starts a goroutine, which exits when the token changes, expires or is
@@ -109,7 +114,8 @@ func (r *Resolver) find(secret string) (acl.Authorizer, error) {
 	if err != nil {
 		return nil, err
 	}
-	fresh := &watchedToken{TokenAuthorizer: r.authorizerOf(tx, t), watch: tx.Watch(), done: make(chan struct{})}
+	defaults := r.defaults()
+	fresh := &watchedToken{TokenAuthorizer: r.authorizerOf(tx, t, defaults), watch: tx.Watch(), resolver: r, defaults: defaults, done: make(chan struct{})}
 	fresh.ctx, fresh.cancel = context.WithCancel(r.Context)
 	if t != nil {
 		fresh.expires = t.ExpirationTime.Time()
@@ -129,13 +135,23 @@ func (r *Resolver) Within(tx *state.Tx, secret string) (az acl.Authorizer, index
 	if t != nil {
 		index = t.linkedIndex(tx)
 	}
-	a := r.authorizerOf(tx, t)
+	a := r.authorizerOf(tx, t, r.defaults())
 	r.sets.pin(a.PolicySet)
 	return &a, index, nil
 }
 
+func (r *Resolver) defaults() acl.Defaults { return withInherited(r.Defaults, r.InheritsDeny) }
+
+// withInherited returns d, with default deny while inheritsDeny reports true. That function may be nil.
+func withInherited(d acl.Defaults, inheritsDeny func() bool) acl.Defaults {
+	if d.AllowAll && inheritsDeny != nil && inheritsDeny() {
+		d.AllowAll = false
+	}
+	return d
+}
+
 // authorizerOf returns the permissions of a token, or the defaults if t is nil. tx watches its policies and roles.
-func (r *Resolver) authorizerOf(tx *state.Tx, t *Token) acl.TokenAuthorizer {
+func (r *Resolver) authorizerOf(tx *state.Tx, t *Token, defaults acl.Defaults) acl.TokenAuthorizer {
 	var a acl.TokenAuthorizer
 	var policies []*Policy
 	if t != nil {
@@ -145,7 +161,7 @@ func (r *Resolver) authorizerOf(tx *state.Tx, t *Token) acl.TokenAuthorizer {
 			a.AccessorID = t.AccessorID
 		}
 	}
-	a.PolicySet = r.sets.compile(policies, r.Defaults)
+	a.PolicySet = r.sets.compile(policies, defaults)
 	return a
 }
 
