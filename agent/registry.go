@@ -10,6 +10,14 @@ func (a *Agent) newRegistry() registry.Registry {
 	local := &registry.Local{
 		Node: a.Cfg.Node.Name, Services: a.local, Checks: a.local, StrictPermissions: a.Cfg.ACL.StrictPermissions, TrackBuiltinProxy: a.local.TrackBuiltinProxy,
 	}
+	all := a.withClusterRegistration(local)
+	if a.acls.guard == nil {
+		return all
+	}
+	return &registry.Guarded{Registry: all, Local: local, Owners: a.local, Servers: a.acls.askServers}
+}
+
+func (a *Agent) withClusterRegistration(local *registry.Local) registry.Registry {
 	if !a.Cfg.ServerChecks.Registration.Enabled {
 		return local
 	}

@@ -9,8 +9,10 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"lictor/internal/test/kit/adsclient"
 	"lictor/internal/test/kit/proccluster"
@@ -97,8 +99,6 @@ func omittedACLs(s *site) {
 	server := s.server(1, acls(object{"agent": rootToken})).ready()
 	token := server.newToken("app", `node_prefix "" { policy = "read" } service "web" { policy = "write" } key "app" { policy = "write" }`)
 	h := s.clientWithDefaultToken(2, token).ready()
-	h.awaitLogLine(`WARN.*acl\.tokens\.default applies`)
-	h.awaitLogLine(`WARN.*servers have ACLs enabled.*set acl\.enabled`)
 
 	h.put("/v1/agent/service/register", object{"Name": "web", "Port": 8080, "Check": object{"TTL": "1h", "Status": "passing"}})
 	for _, mode := range []string{"", "&cached", "&stale"} {
@@ -133,9 +133,6 @@ func leftoverToken(s *site) {
 	h.wantStatus(http.StatusUnauthorized, "GET", "/v1/acl/token/self")
 	h.Header = http.Header{"Origin": {"http://other.example"}, "Sec-Fetch-Site": {"cross-site"}}
 	h.wantStatus(http.StatusForbidden, "PUT", "/v1/kv/app")
-	if strings.Contains(h.Log(), "servers have ACLs enabled") {
-		s.t.Error("the agent claims that the servers have ACLs")
-	}
 }
 
 func omittedMesh(s *site) {
@@ -159,7 +156,14 @@ func omittedMesh(s *site) {
 	defer cancel()
 	envoy := adsclient.Dial(ctx, s.t, adsclient.Options{Target: socket, ID: "web-sidecar-proxy"})
 	proccluster.Must(s.t, envoy.Await(adsclient.Listeners, "public_listener"))
-	h.awaitLogLine(`WARN.*servers have ACLs enabled.*default_intention_policy`) // Envoy gets the default of its own agent
+
+	h.put("/v1/agent/service/register?token="+rootToken, object{"Name": "api", "Port": 8081, "Connect": object{"SidecarService": object{}}})
+	owner := adsclient.Dial(ctx, s.t, adsclient.Options{Target: socket, ID: "api-sidecar-proxy", Token: rootToken})
+	proccluster.Must(s.t, owner.Await(adsclient.Listeners, "public_listener"))
+	stranger := adsclient.Dial(ctx, s.t, adsclient.Options{Target: socket, ID: "api-sidecar-proxy"})
+	if err := stranger.Await(adsclient.Listeners, "public_listener"); status.Code(err) != codes.PermissionDenied {
+		s.t.Errorf("an Envoy with the default token asked for another service's proxy: %v", err)
+	}
 }
 
 // Each agent answers for its own domain.

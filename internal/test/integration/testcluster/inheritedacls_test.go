@@ -14,8 +14,8 @@ const closedConfig = `acl { enabled = true default_policy = "deny" tokens { init
 
 // incompleteACLConfigs are the ways to omit an ACL setting.
 var incompleteACLConfigs = map[string]string{
-	"no acl.enabled":        `acl { tokens { agent = "` + managementToken + `" } }`,
-	"no acl.default_policy": `acl { enabled = true tokens { agent = "` + managementToken + `" } }`,
+	"without-enabled": `acl { tokens { agent = "` + managementToken + `" } }`,
+	"without-policy":  `acl { enabled = true tokens { agent = "` + managementToken + `" } }`,
 }
 
 // withToken adds a token to a path.
@@ -199,7 +199,7 @@ func TestSecondaryServerThatOmitsACLSettingsEnforcesThem(t *testing.T) {
 		primary, secondary := f.DC(1), f.DC(2)
 		for _, n := range []*Node{primary.Leader(), secondary.Leader()} {
 			n.Crash()
-			n.Settings = closedConfig + `acl { tokens { replication = "` + managementToken + `" } }`
+			n.Settings = closedConfig + "\n" + `acl { tokens { replication = "` + managementToken + `" } }`
 			n.Start()
 			n.manage("PUT", "/v1/kv/secret", "password")
 		}
