@@ -474,7 +474,12 @@ func TestRPCPermissions(t *testing.T) {
 			continue
 		}
 		for caller, secret := range r.invalidTokens(w.rules) {
-			if text, err := r.incoming(secret, name, &w, peer); rpc.CodeOf(err) != rpc.PermissionDenied || !strings.Contains(err.Error(), "ACL not found") {
+			text, err := r.incoming(secret, name, &w, peer)
+			asExpected := rpc.CodeOf(err) == rpc.PermissionDenied && strings.Contains(err.Error(), "ACL not found")
+			if kind.Barrier == rpc.Public {
+				asExpected = err == nil
+			}
+			if !asExpected {
 				t.Errorf("%s: %s gets %.150s, %v", name, caller, text, err)
 			}
 		}

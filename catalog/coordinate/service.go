@@ -16,9 +16,9 @@ import (
 var (
 	UpdateMethod = rpc.Method[Update, struct{}]{Name: "Coordinate.Update", Idempotent: true}
 	NamesMethod  = rpc.Method[struct{}, []string]{Name: "Catalog.Datacenters", AnyServer: true, Idempotent: true, Stateless: true,
-		ReadOnly: true, Barrier: rpc.NoBarrier, Class: rpc.ClassCluster}
+		ReadOnly: true, Barrier: rpc.Public, Class: rpc.ClassCluster}
 	DatacentersMethod = rpc.Method[struct{}, []Datacenter]{Name: "Coordinate.Datacenters", AnyServer: true, Idempotent: true, Stateless: true,
-		ReadOnly: true, Barrier: rpc.NoBarrier}
+		ReadOnly: true, Barrier: rpc.Public}
 )
 
 // An Update sets the coordinate of one node. It is the body of /v1/coordinate/update.

@@ -104,3 +104,21 @@ func TestInitialManagementTokenPrecedesBootstrapWhenACLsAreEnabled(t *testing.T)
 		c.Leader().Put("key", "value")
 	})
 }
+
+// A script waits for a leader before it bootstraps ACLs with the secret that the configuration already has.
+func TestPublicEndpointsIgnoreAnUnknownToken(t *testing.T) {
+	t.Parallel()
+	Run(t, 0, 0, `acl { tokens { default = "`+managementToken+`" } }`, func(c *Cluster) {
+		c.Add("s1", true, "bootstrap_expect = 1", `acl { enabled = true default_policy = "deny" }`)
+		c.Add("c1", false, `acl { enabled = true default_policy = "deny" }`)
+		c.Add("c2", false)
+		c.Sleep(10 * time.Second)
+		for _, n := range c.Running() {
+			for _, path := range []string{"status/leader", "status/peers", "catalog/datacenters", "coordinate/datacenters"} {
+				if a := n.Request("GET", "/v1/"+path, ""); !a.OK() {
+					t.Errorf("%s at %s: %d %s", path, n.Name, a.Status, a.Body)
+				}
+			}
+		}
+	})
+}
