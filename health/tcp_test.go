@@ -33,6 +33,7 @@ func TestTCPFallback(t *testing.T) {
 		{"hangs:1", "slow:2", "passing", "TCP connect slow:2: Success"},
 		{"refuses:1", "refuses:2", "critical", "refuses:1 refused; refuses:2 refused"},
 		{"hangs:1", "hangs:2", "critical", "hangs:1 timed out; hangs:2 timed out"},
+		{"refuses:1", "slow:2", "critical", "refuses:1 refused; slow:2 timed out"},
 		{"refuses:1", "", "critical", "refuses:1 refused"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
