@@ -82,7 +82,7 @@ func TestRefusedStatusIsRetriedWithoutWithdrawal(t *testing.T) {
 }
 
 func TestOtherTokensAreNotUsed(t *testing.T) {
-	for id, denial := range map[string]error{"c": errNoServiceWrite, "node": acl.ErrNotFound, "remote": acl.ErrNotFound} {
+	for id, denial := range map[string]error{"node": acl.ErrNotFound, "remote": acl.ErrNotFound} {
 		withJob(t, func(b *fixture) {
 			b.mem.refuseStatus(nil)
 			b.refuseRegistrations(denial, nil)
@@ -170,5 +170,19 @@ func TestSidecarThatMovesDuringNodeMaintenanceStaysPassing(t *testing.T) {
 		b.runner.report(alias, catalog.Passing, "")
 		time.Sleep(10 * time.Minute)
 		b.wantInCatalog(catalog.Passing, alias)
+	})
+}
+
+func TestTokenWithoutPermissionGetsOnlyItsStatusReported(t *testing.T) {
+	withJob(t, func(b *fixture) {
+		b.refuseRegistrations(errNoServiceWrite, nil)
+		b.runner.report("c", catalog.Critical, "")
+		time.Sleep(10 * time.Minute)
+		b.wantInCatalog(catalog.Passing, "c") // the agent token could register the check, but not set its status
+		b.mem.refuseStatus(nil)
+		for _, status := range []string{catalog.Warning, catalog.Critical, catalog.Passing} {
+			b.runner.report("c", status, "")
+			b.wantInCatalog(status, "c")
+		}
 	})
 }
