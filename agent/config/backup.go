@@ -85,7 +85,14 @@ func (b *Backup) Destination() string {
 	return description
 }
 
-func (b *Backup) check(r *report) {
+func (b *Backup) check(r *report, server bool) {
+	const unsupported = "is not supported, so no backup would be taken: set snapshot_agent.local_storage or snapshot_agent.aws_storage, or remove it"
+	if server && !b.Enabled() && len(b.Azure) > 0 {
+		r.reject("snapshot_agent.azure_blob_storage", unsupported)
+	}
+	if server && !b.Enabled() && len(b.Google) > 0 {
+		r.reject("snapshot_agent.google_storage", unsupported)
+	}
 	s := &b.Snapshot
 	if s.Interval < time.Second {
 		r.reject("snapshot_agent.snapshot.interval", "is %s, but must be 1s or more", s.Interval)
