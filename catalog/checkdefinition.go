@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"time"
@@ -84,6 +85,17 @@ func (d *CheckDefinition) Identity() string {
 		}
 	}
 	return ""
+}
+
+// DisplacedCheckID returns the ID under which a check continues after a check of another service has taken its own: ID:SERVICE_ID,
+// or ID:node for a node check. The suffix is repeated while the result is taken.
+func DisplacedCheckID(id, serviceID string, taken func(id string) bool) string {
+	suffix := ":" + cmp.Or(serviceID, "node")
+	id += suffix
+	for taken(id) {
+		id += suffix
+	}
+	return id
 }
 
 // empty reports whether no field is set. Clients that encode every field send an unused check with empty lists and false.

@@ -8,7 +8,7 @@ import (
 // aliasGrace is how long an alias check with a retained status ignores lookup errors, while the agent finds its servers.
 const aliasGrace = 20 * time.Second
 
-// Resume describes how a check continues after an agent restart. The zero value describes a new check.
+// Resume describes how a check continues after an agent restart, or a change of its target. The zero value describes a new check.
 type Resume struct {
 	// Within limits the time until the first run. One later run comes early, which spreads the checks over their intervals again.
 	Within time.Duration
@@ -16,6 +16,8 @@ type Resume struct {
 	WasHealthy bool
 	// Retained means that Check.Status is the status from before the restart.
 	Retained bool
+	// NewTarget means that Check.Status is that of another target. It waives the failure thresholds until the first success.
+	NewTarget bool
 }
 
 // firstDelay returns a random time until the first run, which is less than limit.

@@ -133,27 +133,3 @@ func TestVerifyIncomingRequiresKeyFile(t *testing.T) {
 		}
 	}
 }
-
-func TestSharedCheckIDWarning(t *testing.T) {
-	const probe = `check { id = "probe" ttl = "1s" }`
-	const a, b = `services { name = "a" ` + probe + ` } `, `services { name = "b" ` + probe + ` } `
-	const plain = `services { name = "a" check { ttl = "1s" } } services { name = "b" check { ttl = "1s" } } `
-	standalone := func(id, service string) string {
-		return fmt.Sprintf(`checks { id = %q service_id = %q ttl = "1s" } `, id, service)
-	}
-	for _, row := range []struct{ text, want string }{
-		{a + b, `"probe" moves from service "a" to service "b"`},
-		{a + standalone("probe", "b"), `"probe" moves from service "a" to service "b"`},
-		{standalone("probe", "a") + standalone("probe", "b"), `"probe" moves from service "a" to service "b"`},
-		{plain + standalone("service:a", "b"), `"service:a" moves from service "a" to service "b"`},
-		{a + `services { name = "b" connect { sidecar_service { ` + probe + ` } } }`, `"probe" moves from service "a" to service "b-sidecar-proxy"`},
-		{plain, ""},
-		{a + standalone("probe", "a"), ""},
-		{a + b + `services { name = "a" }`, ""},
-	} {
-		got := strings.Join(mustLoad(t, Options{Dev: true, Paths: []string{write(t, map[string]string{"s.hcl": row.text})}}).Warnings, "\n")
-		if !strings.Contains(got, row.want) || strings.Contains(got, "moves from") != (row.want != "") {
-			t.Errorf("%s: warnings %q, want %q", row.text, got, row.want)
-		}
-	}
-}

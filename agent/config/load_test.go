@@ -260,7 +260,7 @@ func TestUnreadableFileErrors(t *testing.T) {
 func TestReadServices(t *testing.T) {
 	dir := write(t, map[string]string{"two.hcl": "services { name = \"one\" port = 1 }\nservices { name = \"two\" id = \"2\" }\n", "none.json": "{}"})
 	all, _, err := ReadServices([]string{dir})
-	if err != nil || len(all) != 2 || all[0].ID != "one" || all[1].ID != "2" {
+	if err != nil || len(all.Services) != 2 || all.Services[0].ID != "one" || all.Services[1].ID != "2" {
 		t.Errorf("got %v, %v", all, err)
 	}
 	if _, _, err := ReadServices([]string{filepath.Join(dir, "none.json")}); err != nil {

@@ -20,35 +20,59 @@ func TestServiceFileWithOtherExtension(t *testing.T) {
 			t.Errorf("a named file: %v", err)
 		}
 	}
-	if services, _, err := ReadServices([]string{dir}); err != nil || len(services) != 0 {
-		t.Errorf("a directory: services %v, error %v", services, err)
+	if found, warnings, err := ReadServices([]string{dir}); err != nil || len(found.Services) != 0 || len(warnings) != 1 {
+		t.Errorf("a directory: definitions %v, warnings %q, error %v", found, warnings, err)
 	}
 }
 
-func TestSeveralChecksUnderCheck(t *testing.T) {
-	expand := strings.NewReplacer("$1", `{ name = "a" ttl = "1s" }`, "$2", `{ name = "b" ttl = "2s" }`).Replace
-	for text, want := range map[string]int{
-		`service { name = "web" check $1 check $2 }`:                                 1,
-		`service { name = "web" check = [$1, $2] }`:                                  1,
-		`service { name = "web" connect { sidecar_service { check $1 check $2 } } }`: 1,
-		`{"service": {"name": "web", "check": [{"ttl": "1s"}, {"ttl": "2s"}]}}`:      1,
-		`{"service": {"name": "w", "check": {"ttl": "1s"}, "Check": {"ttl": "2s"}}}`: 1,
-		`service { name = "web" check = [$1] }`:                                      0,
-		`service { name = "web" check {} check $1 check {} }`:                        0,
-		`service { name = "web" check $1 checks $2 }`:                                0,
-		`service { name = "web" checks $1 checks $2 }`:                               0,
-		`service { name = "web" check $1 } service { name = "db" check $2 }`:         0,
-		`check $1 check $2`: 0,
+func TestTopLevelChecksOfServiceFiles(t *testing.T) {
+	const web, db = `service { name = "web" token = "secret" } `, `service { name = "db" } `
+	for _, row := range []struct {
+		files         map[string]string
+		want, warning string
+	}{
+		{map[string]string{"a.hcl": web + `check { name = "up" ttl = "1s" }`, "b.hcl": db}, "up up web secret", ""},
+		{map[string]string{"a.hcl": web + db + `check { id = "up" service_id = "db" ttl = "1s" }`}, "up up db ", ""},
+		{map[string]string{"a.hcl": `check { name = "up" service_id = "other" }`}, "up up other ", ""},
+		{map[string]string{"a.hcl": web + `check {}`}, "", ""},
+		{map[string]string{"a.hcl": web + db + `check { name = "up" ttl = "1s" }`}, "", "set its service_id"},
+		{map[string]string{"a.hcl": web, "b.hcl": `check { name = "up" ttl = "1s" }`}, "", "set its service_id"},
 	} {
-		paths := []string{write(t, map[string]string{"a.hcl": expand(text)})}
-		_, register, err := ReadServices(paths)
+		found, warnings, err := ReadServices([]string{write(t, row.files)})
 		if err != nil {
-			t.Fatalf("%s: %v", text, err)
+			t.Fatalf("%v: %v", row.files, err)
 		}
-		for _, warnings := range [][]string{register, mustLoad(t, Options{Paths: paths, DataDir: t.TempDir()}).Warnings} {
-			got := strings.Join(warnings, "\n")
-			if strings.Count(got, "use checks") != want || strings.Count(got, "a.hcl:1: services[0].") != want {
-				t.Errorf("%s: warnings %q, want %d", text, warnings, want)
+		got := ""
+		for _, c := range found.Checks {
+			got += strings.Join([]string{c.Identity(), c.Name, c.ServiceID, c.Token}, " ")
+		}
+		warned := strings.Join(warnings, "\n")
+		if got != row.want || !strings.Contains(warned, row.warning) || (warned == "") != (row.warning == "") {
+			t.Errorf("%v: got checks %q and warnings %q, want %q and %q", row.files, got, warned, row.want, row.warning)
+		}
+	}
+}
+
+func TestSkippedFilesOfDirectoryAreNamed(t *testing.T) {
+	for name, want := range map[string]int{
+		"mail.conf": 1, "mail.json.txt": 1, "mail.JSON": 1, "mail.hcl.disabled": 1, "mail": 1,
+		"ca.pem": 0, "agent.key": 0, "consul.env": 0, "mail.hcl~": 0, ".mail.hcl.swp": 0, "mail.hcl.bak": 0,
+	} {
+		dir := write(t, map[string]string{name: `service { name = "mail" }`})
+		l := mustLoad(t, Options{Dev: true, Paths: []string{dir}})
+		if got := strings.Count(strings.Join(l.Warnings, "\n"), "skipping file "+filepath.Join(dir, name)); got != want || len(l.Config.Checks.Services) > 0 {
+			t.Errorf("%s: got warnings %q and services %v, want %d warnings", name, l.Warnings, l.Config.Checks.Services, want)
+		}
+	}
+}
+
+func TestServerRefusesBackupsThatItCannotTake(t *testing.T) {
+	for _, key := range []string{"azure_blob_storage", "google_storage"} {
+		const directory = `server = true snapshot_agent { local_storage { path = "/b" } }`
+		for rest, refused := range map[string]bool{`server = true`: true, `server = false`: false, directory: false} {
+			_, err := loadText(t, "a.hcl", `data_dir = "/x" snapshot_agent { `+key+` { bucket = "b" } } `+rest)
+			if (err != nil) != refused || (refused && !strings.Contains(err.Error(), key)) {
+				t.Errorf("%s with %s: got %v", key, rest, err)
 			}
 		}
 	}

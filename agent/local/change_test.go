@@ -368,8 +368,8 @@ func TestReencryptCoversRegistrationInFlight(t *testing.T) {
 		finish()
 		d.must(<-rotated)
 		paths, err := d.Files()
-		if err != nil || len(paths) != 5 {
-			t.Errorf("got files %v and error %v, want 5 files", paths, err)
+		if err != nil || len(paths) != 6 {
+			t.Errorf("got files %v and error %v, want 6 files", paths, err)
 		}
 		for _, path := range paths {
 			if _, encrypted, err := atrest.KeyOfFile(path); !encrypted {

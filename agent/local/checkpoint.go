@@ -30,6 +30,8 @@ type checkpoint struct {
 	SidecarPorts map[string]int `json:",omitempty"` // by service ID, for sidecars from configuration files
 	// SyncedTags has the tagsHash of definitions by service ID, or nil for one whose tags have yet to reach the catalog. It does not expire.
 	SyncedTags map[string][]byte `json:",omitempty"`
+	// Stored has the service ID of each check that has a file, by check ID. It identifies a check whose file is damaged, and does not expire.
+	Stored map[string]string `json:",omitempty"`
 }
 
 // A savedCheck is the state of one check in a checkpoint.
@@ -137,7 +139,7 @@ func (p *checkpointer) save() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	saved := p.collect()
-	if len(saved.Checks)+len(saved.SidecarPorts)+len(saved.SyncedTags) > 0 {
+	if len(saved.Checks)+len(saved.SidecarPorts)+len(saved.SyncedTags)+len(saved.Stored) > 0 {
 		saved.Time, p.absent = p.state.HostTime(), false
 		err := p.disk.write(p.path(), &saved)
 		if err != nil && p.left.Load() {
@@ -157,8 +159,11 @@ func (p *checkpointer) collect() checkpoint {
 	s := p.state
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	saved := checkpoint{Checks: map[string]savedCheck{}, SidecarPorts: map[string]int{}, SyncedTags: syncedTags(s.table)}
+	saved := checkpoint{Checks: map[string]savedCheck{}, SidecarPorts: map[string]int{}, SyncedTags: syncedTags(s.table), Stored: map[string]string{}}
 	for id, c := range s.table.checks {
+		if !c.deleted && c.source == API {
+			saved.Stored[id] = c.row.ServiceID
+		}
 		if c.deleted || c.row.Type == maintenanceType || (c.row.Type == catalog.TypeTTL && c.source == API) {
 			continue // their own files restore them
 		}

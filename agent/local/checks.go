@@ -12,7 +12,8 @@ import (
 // token, used if the definition has none. The check is persisted before RegisterCheck returns.
 func (s *registrar) RegisterCheck(ctx context.Context, d *catalog.CheckDefinition, token string) error {
 	d = normalizeCheck(d)
-	return s.changeAndSync(ctx, checkScope(d.ID, d.ServiceID), func() error { return s.addCheck(d, token, API) })
+	affected := func() []key { return s.table.checkKeys(d) }
+	return s.changeAndSync(ctx, affected, func() error { return s.addCheck(d, token, API) })
 }
 
 // addCheck persists a check, adds it to the table and starts it. The caller holds the ID locks.
@@ -24,13 +25,16 @@ func (s *registrar) addCheck(d *catalog.CheckDefinition, token string, source So
 	if err := s.supervisor.admitCheck(d, source); err != nil {
 		return err
 	}
+	if err := s.makeRoom(d, source); err != nil {
+		return err
+	}
 	c := &check{def: d, row: checkOf(d, s.Node.Node, svc, true), standalone: true}
 	c.source, c.token = source, firstOf(d.Token, token)
 	if source == File {
 		if err := s.persister.write(d.ServiceID, fileUpdate{key: key{checkKind, d.ID}}); err != nil {
 			return err
 		}
-	} else if err := s.persister.persistCheck(d, c.row, c.token); err != nil {
+	} else if err := s.persister.persistCheck(c); err != nil {
 		return err
 	}
 	return s.installCheck(c)
@@ -45,6 +49,9 @@ func missingService(id string) error {
 func (s *registrar) installCheck(c *check) error {
 	return s.updateTable(func(fx *effects) error {
 		fx.start = append(fx.start, s.supervisor.putCheck(c))
+		for _, outdated := range s.table.displaced(c.def) {
+			s.dropCheck(outdated, fx)
+		}
 		s.table.checksChanged(c.row.ServiceID)
 		return nil
 	})

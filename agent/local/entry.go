@@ -68,6 +68,9 @@ type check struct {
 	failed       bool        // the last result was critical
 	seenCritical bool        // the catalog is known to have the check as critical
 	outputTimer  *time.Timer // set while the sync of an output change is deferred
+
+	displacedFrom string // the ID that a check of another service has taken from this one, or ""
+	cannotRun     bool   // a stored check that this agent cannot run, and that stays critical
 }
 
 // A kind is the type of an entry.

@@ -86,6 +86,15 @@ type checkFile struct {
 	ChkType *storedCheck // nil for maintenance mode
 	Token   string
 	Source  Source
+
+	DisplacedFrom string `json:",omitempty"` // see check.displacedFrom; Consul ignores it
+}
+
+// file returns the content of the check's file.
+func (c *check) file() *checkFile {
+	f := newCheckFile(c.def, c.row, c.token)
+	f.DisplacedFrom = c.displacedFrom
+	return f
 }
 
 func newCheckFile(d *catalog.CheckDefinition, row *catalog.Check, token string) *checkFile {

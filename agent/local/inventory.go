@@ -78,11 +78,11 @@ func (s *inventory) CheckRow(id string) *catalog.Check {
 	return nil
 }
 
-// definition returns a check's definition, or nil if it is not registered.
+// definition returns a check's definition, or nil if it is not registered or cannot run.
 func (s *inventory) definition(id string) *catalog.CheckDefinition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := s.table.check(id); c != nil {
+	if c := s.table.check(id); c != nil && !c.cannotRun {
 		return c.def
 	}
 	return nil

@@ -54,12 +54,12 @@ func (l loader) planReload(d Definitions) (*plan, error) {
 // load registers the initial definitions and the persisted registrations. Persisted services come first: their sidecars keep their
 // ports, and checks in the configuration may refer to them.
 func (l loader) load(d Definitions, saved checkpoint) error {
-	l.startup = &startup{saved: saved, now: l.HostTime(), remaining: map[string]time.Duration{}}
+	l.startup = &startup{saved: saved, now: l.HostTime(), remaining: map[string]time.Duration{}, replaced: map[string]bool{}}
 	p, err := l.plan(d)
 	if err != nil {
 		return err
 	}
-	for _, step := range []func(*plan) error{l.restoreServices, l.resolve, l.addServices, l.addChecks} {
+	for _, step := range []func(*plan) error{l.restoreServices, l.resolve, l.readChecks, l.addServices, l.addChecks} {
 		if err := step(p); err != nil {
 			return err
 		}

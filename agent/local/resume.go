@@ -27,6 +27,10 @@ type startup struct {
 	saved     checkpoint
 	now       HostTime
 	remaining map[string]time.Duration // of restored TTLs, by check ID
+
+	replaced map[string]bool  // IDs of the persisted services that the configuration defines
+	checks   []*checkFile     // the persisted checks
+	marked   []*catalog.Check // see markedMaintenance
 }
 
 // isRecent reports whether state that was current at an uptime of the checkpoint's boot may be retained.
@@ -82,7 +86,7 @@ func (l loader) resumeChecks() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, c := range l.table.checks {
-		if c.row.Type != maintenanceType {
+		if c.row.Type != maintenanceType && !c.cannotRun {
 			c.resumed.pending, c.resumed.Within = true, firstRunWindow(len(l.table.checks))
 			l.startup.resume(c)
 		}
@@ -100,11 +104,12 @@ func (l loader) finishStartup() error {
 		l.mu.Lock()
 		c := l.table.check(id)
 		err := l.supervisor.runCheck(c, remaining[id])
-		l.mu.Unlock()
 		if err != nil && c.source == API {
-			l.Log.Warn("skipping persisted check that can no longer run", "check", id, "error", err)
-			err = l.registrar.removeCheck(id)
+			l.markCannotRun(c, err)
+			l.table.checksChanged(c.row.ServiceID)
+			err = nil
 		}
+		l.mu.Unlock()
 		if err != nil {
 			return fmt.Errorf("check %q: %w", id, err)
 		}
@@ -122,6 +127,7 @@ func (s *syncer) resumeFromCatalog(ctx context.Context, remote *Remote) {
 		}
 	}
 	s.adoptResults(remote.Checks)
+	s.loader.restoreDamagedFromCatalog(ctx, remote.Checks)
 }
 
 // adoptResults copies the catalog's output to checks that have had no result yet. It also copies a status that is worse than a
@@ -132,7 +138,7 @@ func (s *syncer) adoptResults(remote []*catalog.Check) {
 	for _, row := range remote {
 		c := s.table.check(row.CheckID)
 		switch {
-		case c == nil || c.row.Type != row.Type || c.row.ServiceID != row.ServiceID:
+		case c == nil || c.cannotRun || c.row.Type != row.Type || c.row.ServiceID != row.ServiceID:
 		case s.isBehind(c, row):
 			c.generation++
 			c.resumed.WasHealthy = false

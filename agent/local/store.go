@@ -41,6 +41,8 @@ type store struct {
 	newDirs    atomic.Bool // recreateDirs has created a directory whose name may not be durable yet
 
 	md5Names bool // the hash is MD5 instead of SHA-256
+
+	quarantined map[string]bool // the original paths of the quarantined check files; constant after the start
 }
 
 // open creates the directories and detects how their files are named.
@@ -230,4 +232,33 @@ func (s *store) quarantine(path string, reason error) {
 	if err := atomicfile.Rename(path, path+quarantineSuffix); err != nil {
 		s.log.Warn("failed to quarantine corrupt registration file", "file", path, "error", err)
 	}
+}
+
+// findQuarantined lists the quarantined check files, including those of earlier starts.
+func (s *store) findQuarantined() error {
+	if s.dir == "" {
+		return nil
+	}
+	dir := filepath.Join(s.dir, "checks")
+	files, err := os.ReadDir(dir)
+	s.quarantined = map[string]bool{}
+	for _, f := range files {
+		if name, ok := strings.CutSuffix(f.Name(), quarantineSuffix); ok {
+			s.quarantined[filepath.Join(dir, name)] = true
+		}
+	}
+	return err
+}
+
+// wasQuarantined reports whether a check had a quarantined file at the start. It does no I/O.
+func (s *store) wasQuarantined(checkID string) bool {
+	return len(s.quarantined) > 0 && s.quarantined[s.path("checks", checkID)]
+}
+
+// removeQuarantined deletes the quarantined file of a check, so that the next start does not miss that check.
+func (s *store) removeQuarantined(checkID string) error {
+	if !s.wasQuarantined(checkID) {
+		return nil
+	}
+	return s.remove(s.path("checks", checkID) + quarantineSuffix)
 }

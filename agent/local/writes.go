@@ -46,7 +46,7 @@ func (t *table) writes(tokens Tokens) [][]*write {
 	}
 	t.drainRejected = drainRejected
 	var services, removals, checks []*write
-	var unbatched []*check
+	var unbatched, displaced []*check
 	batched := map[key]bool{}
 	keys := t.dirtyKeys()
 	deletedChecks := t.deletedChecksByService(keys)
@@ -75,13 +75,15 @@ func (t *table) writes(tokens Tokens) [][]*write {
 		case k.kind != checkKind || batched[k] || c == nil:
 		case c.deleted:
 			removals = append(removals, t.checkRemoval(c, tokens))
+		case c.displacedFrom != "" && t.inCatalog(key{serviceKind, c.row.ServiceID}): // before its service loses the former ID
+			displaced = append(displaced, c)
 		case c.row.Status == catalog.Passing && t.awaitsNodeDrain(c.row.ServiceID): // a failure must reach an instance that is in the catalog
 		default:
 			unbatched = append(unbatched, c)
 		}
 	}
 	checks = t.checkWrites(unbatched, tokens)
-	return [][]*write{removals, services, checks}
+	return [][]*write{t.checkWrites(displaced, tokens), removals, services, checks}
 }
 
 // awaitsNodeDrain reports whether a service must not be written yet, because the catalog has rejected the node's maintenance check

@@ -24,6 +24,7 @@ func startDatacenter(t testing.TB, prefix string, clients int) (c *proccluster.C
 	}
 	for _, s := range c.Servers {
 		s.HCL = `autopilot { server_stabilization_time = "1s" } external_checks { enabled = true allowed_cidrs = ["127.0.0.0/8"] }`
+		s.HCL += ` check_deregister_interval_min = "1s"`
 	}
 	if balanced = c.Clients; clients == 0 {
 		balanced = c.Servers

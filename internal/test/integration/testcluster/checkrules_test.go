@@ -78,7 +78,10 @@ func (s *ruleSubject) expectDeregistered() {
 	}
 }
 
-const deregisterAfter20s = `, "DeregisterCriticalServiceAfter": "20s"`
+const (
+	shortDeregisterMin = `check_deregister_interval_min = "1s"`
+	deregisterAfter20s = `, "DeregisterCriticalServiceAfter": "20s"`
+)
 
 // checkRuleCases must hold in every home. Each starts with a check that has been passing with the output "up" for 8 s.
 var checkRuleCases = []struct {
@@ -164,7 +167,7 @@ func TestCheckRulesHoldInEveryHome(t *testing.T) {
 				continue
 			}
 			t.Run(rule.name+"/"+home.name, func(t *testing.T) {
-				Run(t, 1, 0, home.config+"\n"+rule.config, func(c *Cluster) {
+				Run(t, 1, 0, home.config+"\n"+shortDeregisterMin+"\n"+rule.config, func(c *Cluster) {
 					s := &ruleSubject{Cluster: c, checkHome: home, target: c.startCheckTarget()}
 					defer s.target.Close()
 					s.target.setResponse(http.StatusOK, "up")

@@ -221,7 +221,7 @@ func TestHeartbeatDuringExpiryWins(t *testing.T) {
 
 func TestOutageDoesNotExpireClusterRegistrations(t *testing.T) {
 	t.Parallel()
-	Run(t, 3, 1, clusterRegistrationConfig, func(c *Cluster) {
+	Run(t, 3, 1, clusterRegistrationConfig+shortDeregisterMin, func(c *Cluster) {
 		n, servers := c.Node("c1"), []*Node{c.Node("s1"), c.Node("s2"), c.Node("s3")}
 		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "5s", "Status": "passing", "DeregisterCriticalServiceAfter": "1s"`))
 		index := c.checksOf("web")[0].ModifyIndex

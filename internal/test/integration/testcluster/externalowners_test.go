@@ -69,10 +69,10 @@ func TestServerThatDoesNotFollowTheLogGivesUpItsChecks(t *testing.T) {
 
 func TestChecksGoToAServerThatMayReachTheirTarget(t *testing.T) {
 	t.Parallel()
-	Run(t, 3, 0, `external_checks { enabled = true allowed_cidrs = ["198.51.100.0/24"] }`, func(c *Cluster) {
+	Run(t, 3, 0, `external_checks { enabled = true allowed_cidrs = ["198.51.100.0/24"] } `+shortDeregisterMin, func(c *Cluster) {
 		target := c.startCheckTarget()
 		defer target.Close()
-		allowed := c.Add("s4", true, externalConfig)
+		allowed := c.Add("s4", true, externalConfig+"\n"+shortDeregisterMin)
 		c.WaitStable()
 		c.Sleep(5 * time.Second)
 		c.registerDatabases(12, httpProbe+`, "DeregisterCriticalServiceAfter": "10s"`)
