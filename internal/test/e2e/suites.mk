@@ -77,7 +77,7 @@ e2e-systemd: dist $(call released,0.6.0) ## install, upgrade, reboot and cut the
 	image=$$(.ci/guest-image) && $(E2E) -timeout 40m -exec 'unshare --net' ./internal/test/e2e/systemd -image $$image
 e2e-ui: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or CHROMIUM=/path/to/browser
 	cd $(WEB) && npm test
-e2e-upgrade: build $(call released,$(RELEASES)) ## open data written by the releases, upgrade clusters from them and roll back
+e2e-upgrade: build skewable $(call released,$(RELEASES)) ## open data written by the releases, upgrade clusters from them and roll back
 	$(UPGRADE_TEST)
 e2e-vault: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault in PATH, or VAULT=/path/to/vault
 	$(E2E) -parallel 12 ./internal/test/e2e/vault

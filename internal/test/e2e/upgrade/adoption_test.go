@@ -19,37 +19,83 @@ const (
 	consulGossipKey  = "AQIDBAUGBwgJCgsMDQ4PEBESExQVFhcYGRobHB0eHyA="
 )
 
-func TestReleaseAdoptsConsulDirectory(t *testing.T) {
-	forEachRelease(t, "0.6.0", adoptUpgradeAndRollBack)
+// The fixture holds the subdirectory that the release added to Consul's recorded data directory.
+func TestFixtureOfAdoptedDirectoryOpens(t *testing.T) {
+	t.Parallel()
+	files := loadArchive(t, "0.6.0", "adopted")
+	want := decodeSnapshot(t, files["state.snap"]).stable("s1").withoutMeshCA().withoutFinalization()
+	delete(files, "state.snap")
+	dir, original := extractConsulDirectory(t)
+	files.writeTo(t, filepath.Join(dir, "lictor"))
+
+	a := newAdopter(t, dir)
+	a.start(proccluster.Binary())
+	a.waitReady()
+	proccluster.Must(t, compare(a.tables().stable("s1"), want))
+	a.verifyAdoption(original, inSnapshot, inLog)
+	a.verifyConsulFiles(dir, original)
 }
 
-// The release from adopts a Consul server's data directory, is upgraded and is rolled back. The data keeps its format.
+func TestReleaseAdoptsConsulDirectory(t *testing.T) {
+	forEachRelease(t, "0.7.0", adoptUpgradeAndRollBack)
+}
+
+// The release adopts a Consul server's data directory, is upgraded and is rolled back.
 func adoptUpgradeAndRollBack(t *testing.T, from release) {
-	adopter, other := from.Binary(), proccluster.Binary()
-	oldest := "0.4.0"
-	if from.AtLeast("0.7.0") {
-		oldest = "0.7.0"
-	}
+	dir, original := extractConsulDirectory(t)
+	a := newAdopter(t, dir)
+	a.adopt(from.Binary())
+	inSnapshot.write(a)
+	a.snapshot() // also takes a Raft snapshot
+	a.restart(proccluster.Binary())
+	a.verifyAdoption(original, inSnapshot)
+	inLog.write(a)
+	a.restart(from.Binary())
+	a.verifyAdoption(original, inSnapshot, inLog)
+	a.verifyConsulFiles(dir, original)
+}
+
+// extractConsulDirectory returns a Consul server's data directory and its files.
+func extractConsulDirectory(t *testing.T) (string, archive) {
 	dir := t.TempDir()
 	proccluster.Run(t, "tar", "-xzof", consulRecording+"-server.tar.gz", "-C", dir)
-	original := readTree(t, dir)
-	a := adoptConsulDirectory(t, dir, adopter)
-	datasets := []dataset{inSnapshot, inLog}
-	for i, binary := range []string{other, adopter} {
-		datasets[i].write(a)
-		if datasets[i] == inSnapshot {
-			a.snapshot()
-		}
-		a.restart(binary)
-		for _, d := range datasets[:i+1] {
-			d.verify(a)
-		}
-		a.waitFor("/v1/acl/tokens", consulManagement)
-		a.waitFor("/v1/catalog/node/s1", `"ID":"`+string(original["node-id"])+`"`)
-		a.waitFor("/v1/agent/service/backup", `"Port":9101`)
-		a.waitFor("/v1/operator/keyring", consulGossipKey)
-		a.waitFor(upgradeStatus, `"OldestRelease":"`+oldest+`"`)
+	return dir, readTree(t, dir)
+}
+
+func newAdopter(t *testing.T, dir string) *agent {
+	return newAgent(t, dir, "s1", object{"data_dir": dir, "server": true, "bootstrap": true, "await_restore": true,
+		"raft_logstore": object{"wal": object{"segment_size_mb": 1}}})
+}
+
+// adopt starts the server and restores Consul's snapshot, which lacks the test's token.
+func (a *agent) adopt(binary string) {
+	a.start(binary)
+	a.waitFor("/v1/agent/self", `"leader":"true"`)
+	snapshot, err := os.ReadFile(consulRecording + ".snap")
+	proccluster.Must(a.t, err)
+	a.must("PUT /v1/snapshot?initial", string(snapshot))
+	a.ensureRootToken(consulManagement)
+	a.waitReady()
+}
+
+// verifyAdoption checks that the server has the datasets, and the identity and local state from Consul's files.
+func (a *agent) verifyAdoption(original archive, datasets ...dataset) {
+	a.t.Helper()
+	for _, d := range datasets {
+		d.verify(a)
 	}
+	a.waitFor("/v1/acl/tokens", consulManagement)
+	a.waitFor("/v1/catalog/node/s1", `"ID":"`+string(original["node-id"])+`"`)
+	a.waitFor("/v1/agent/service/backup", `"Port":9101`)
+	a.waitFor("/v1/operator/keyring", consulGossipKey)
+	a.finalize()
+}
+
+// verifyConsulFiles stops the server, and checks that Consul's files are unchanged. The build must then detect a start of Consul
+// from the record that the release wrote.
+func (a *agent) verifyConsulFiles(dir string, original archive) {
+	t := a.t
+	t.Helper()
 	a.stop()
 	files := readTree(t, dir)
 	maps.DeleteFunc(files, func(name string, _ []byte) bool { return strings.HasPrefix(name, "lictor/") })
@@ -57,24 +103,10 @@ func adoptUpgradeAndRollBack(t *testing.T, from release) {
 		t.Error("files outside the subdirectory lictor have changed")
 	}
 
-	// The other binary must also detect a start of Consul from the adopter's record.
 	proccluster.Must(t, os.WriteFile(filepath.Join(dir, "raft/raft.db"), append(original["raft/raft.db"], 0), 0o600))
-	a.start(other)
+	a.start(proccluster.Binary())
 	if code, err := a.Wait(proccluster.Timeout); err != nil || code != 1 {
 		t.Fatalf("start after Consul's Raft log changed: exit code %d, %v", code, err)
 	}
 	proccluster.Must(t, a.WaitLog("Consul has run since"))
-}
-
-// adoptConsulDirectory starts a server on dir and restores Consul's snapshot, which lacks the test's token.
-func adoptConsulDirectory(t *testing.T, dir, binary string) *agent {
-	a := newAgent(t, dir, "s1", object{"data_dir": dir, "server": true, "bootstrap": true, "await_restore": true})
-	a.start(binary)
-	a.waitFor("/v1/agent/self", `"leader":"true"`)
-	snapshot, err := os.ReadFile(consulRecording + ".snap")
-	proccluster.Must(t, err)
-	a.must("PUT /v1/snapshot?initial", string(snapshot))
-	a.ensureRootToken(consulManagement)
-	a.waitReady()
-	return a
 }

@@ -21,6 +21,18 @@ import (
 // An archive is the content of a .tar.gz file, by path. Fixtures and snapshots both have that format.
 type archive map[string][]byte
 
+func archivePath(version, name string) string {
+	return filepath.Join("testdata", version, name+".tar.gz")
+}
+
+// loadArchive reads a fixture of a release.
+func loadArchive(t *testing.T, version, name string) archive {
+	t.Helper()
+	data, err := os.ReadFile(archivePath(version, name))
+	proccluster.Must(t, err)
+	return unpack(t, data)
+}
+
 func unpack(t *testing.T, data []byte) archive {
 	t.Helper()
 	z, err := gzip.NewReader(bytes.NewReader(data))
@@ -59,12 +71,17 @@ func (a archive) pack(t *testing.T, order ...string) []byte {
 func (a archive) extract(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
+	a.writeTo(t, dir)
+	return dir
+}
+
+func (a archive) writeTo(t *testing.T, dir string) {
+	t.Helper()
 	for name, data := range a {
 		path := filepath.Join(dir, name)
 		proccluster.Must(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		proccluster.Must(t, os.WriteFile(path, data, 0o600))
 	}
-	return dir
 }
 
 func readTree(t *testing.T, dir string) archive {

@@ -51,7 +51,7 @@ func rollBackEnrolledFederation(t *testing.T, to release) {
 func (c *enrolledCluster) addDatacenter(name, binary string) *enrolledCluster {
 	token, err := c.agents[0].CLI("cluster", "datacenter", "token", name).Run()
 	proccluster.Must(c.t, err)
-	added := &enrolledCluster{t: c.t, dir: archive{"datacenter.token": []byte(token)}.extract(c.t), oldest: "0.7.0"}
+	added := &enrolledCluster{t: c.t, dir: archive{"datacenter.token": []byte(token)}.extract(c.t), env: c.env, oldest: "0.7.0"}
 	a := added.enroll("server-"+name, binary, "create",
 		"-output-dir="+added.dir, "-token-file="+filepath.Join(added.dir, "datacenter.token"), c.agents[0].Addr("server"))
 	a.start(a.Path)

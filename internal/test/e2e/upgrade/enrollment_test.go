@@ -85,7 +85,8 @@ type enrolledCluster struct {
 	dir      string   // has the token files
 	agents   []*agent // the first is a server
 	datasets []dataset
-	oldest   string // the oldest release that can open the data, according to the upgrade status
+	env      []string // of the hosts that join, or nil
+	oldest   string   // the oldest release that can open the data, according to the upgrade status
 }
 
 func startEnrolledCluster(t *testing.T, binary string) *enrolledCluster {
@@ -107,6 +108,7 @@ func startEnrolledCluster(t *testing.T, binary string) *enrolledCluster {
 // enroll prepares a host with lictor cluster create or join. Its Path is a symbolic link to binary.
 func (c *enrolledCluster) enroll(name, binary, command string, args ...string) *agent {
 	a := newAgent(c.t, c.t.TempDir(), name, object{"enrollment": object{"public_dir": c.t.TempDir()}, "performance": object{"raft_multiplier": 2}})
+	a.Env = c.env
 	delete(a.Settings, "acl")
 	delete(a.Settings, "encrypt")
 	if strings.HasPrefix(name, "server") {
@@ -183,10 +185,5 @@ func (c *enrolledCluster) enrollmentTables() tables {
 			c.t.Fatalf("table %s is empty", name)
 		}
 	}
-	for _, host := range selected["enrollment-hosts"] {
-		for _, field := range []string{"Revision", "NotAfter", "Renewed", "HTTPSPort"} {
-			delete(host, field)
-		}
-	}
-	return selected
+	return selected.withoutRenewals()
 }

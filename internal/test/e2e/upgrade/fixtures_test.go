@@ -4,7 +4,6 @@ package upgrade
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -42,14 +41,10 @@ func fixtures() []fixture {
 
 func (f fixture) String() string { return f.release.Version + "/" + f.name }
 
-func (f fixture) path() string { return filepath.Join("testdata", f.release.Version, f.name+".tar.gz") }
-
 // load returns the fixture's files and the state that they hold.
 func (f fixture) load(t *testing.T) (archive, tables) {
 	t.Helper()
-	data, err := os.ReadFile(f.path())
-	proccluster.Must(t, err)
-	files := unpack(t, data)
+	files := loadArchive(t, f.release.Version, f.name)
 	state := decodeSnapshot(t, files["state.snap"])
 	proccluster.Must(t, state.complete(f.release))
 	if f.release.AtLeast("0.4.0") { // also holds overwritten values

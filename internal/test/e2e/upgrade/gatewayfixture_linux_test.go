@@ -8,10 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -152,26 +149,14 @@ func (f gatewayFixture) verifyFederation() {
 	f.secondary.waitFor("/v1/catalog/nodes?dc=dc1", `"Node":"primary"`)
 }
 
-func gatewayFixturePath(r release) string {
-	return filepath.Join("testdata", r.Version, "gateways.tar.gz")
-}
-
-func loadGatewayFixture(t *testing.T, r release) archive {
-	t.Helper()
-	data, err := os.ReadFile(gatewayFixturePath(r))
-	proccluster.Must(t, err)
-	return unpack(t, data)
-}
-
-// storedBy returns the state of one of the fixture's servers. It omits the mesh CA, whose certificates are renewed as the fixture ages.
+// storedBy returns the state of one of the fixture's servers.
 func storedBy(t *testing.T, files archive, server string) tables {
 	t.Helper()
 	state := decodeSnapshot(t, files[server+".snap"]).stable(server)
 	if n := len(state["federation-states"]); n != 2 {
 		t.Fatalf("the fixture of %s has %d federation states, want 2", server, n)
 	}
-	maps.DeleteFunc(state, func(table string, _ []object) bool { return strings.HasPrefix(table, "connect-ca-") })
-	return state
+	return state.withoutMeshCA()
 }
 
 func TestGenerateFixturesOfGatewayFederation(t *testing.T) {
@@ -202,14 +187,14 @@ func TestGenerateFixturesOfGatewayFederation(t *testing.T) {
 		for _, s := range f.servers() {
 			files[s.Name+".snap"] = s.snapshot()
 		}
-		files.save(t, gatewayFixturePath(r))
+		files.save(t, archivePath(r.Version, "gateways"))
 	})
 }
 
 // The secondary has no primary_gateways here, so only the stored federation states lead to the other datacenter.
 func TestReleasedGatewayFederationOpens(t *testing.T) {
 	forEachRelease(t, firstWithGatewayFederation, func(t *testing.T, r release) {
-		files := loadGatewayFixture(t, r)
+		files := loadArchive(t, r.Version, "gateways")
 		f := newGatewayFixture(t, r, files.extract(t), "127.0.0.1")
 		f.start(proccluster.Binary())
 		f.verifyFederation()
@@ -229,7 +214,7 @@ func TestReleasedGatewayFederationOpens(t *testing.T) {
 
 func TestReleasedFederationStatesRestore(t *testing.T) {
 	forEachRelease(t, firstWithGatewayFederation, func(t *testing.T, r release) {
-		files := loadGatewayFixture(t, r)
+		files := loadArchive(t, r.Version, "gateways")
 		server := newAgent(t, t.TempDir(), "primary", object{"server": true, "bootstrap": true}) // without the key, it writes no state of its own
 		server.start(proccluster.Binary())
 		server.waitReady()

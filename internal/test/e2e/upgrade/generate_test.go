@@ -26,7 +26,7 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-var generate = flag.Bool("generate", false, "rewrite the fixtures with the released binary")
+var generate = flag.Bool("generate", false, "record missing fixtures with the released binary")
 
 func TestGenerateFixtures(t *testing.T) {
 	if !*generate {
@@ -70,11 +70,14 @@ func (f fixture) generate(t *testing.T) {
 	inLog.verify(server)
 	files["state.snap"] = server.snapshot()
 	proccluster.Must(t, decodeSnapshot(t, files["state.snap"]).complete(f.release))
-	files.save(t, f.path())
+	files.save(t, archivePath(f.release.Version, f.name))
 }
 
-// save writes a fixture.
+// save writes a fixture. It never replaces one.
 func (a archive) save(t *testing.T, path string) {
+	if _, err := os.Stat(path); err == nil {
+		t.Fatalf("%s exists already", path)
+	}
 	for name, data := range a {
 		if bytes.Contains(data, []byte(os.TempDir()+"/")) {
 			t.Fatalf("%s contains a temporary path", name)

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -117,6 +118,30 @@ func (all tables) stable(agents ...string) tables {
 			return slices.Contains(agents, node)
 		})
 	}
+	return all
+}
+
+// withoutMeshCA drops the mesh CA, whose certificates are renewed as a fixture ages.
+func (all tables) withoutMeshCA() tables {
+	maps.DeleteFunc(all, func(table string, _ []object) bool { return strings.HasPrefix(table, "connect-ca-") })
+	return all
+}
+
+// withoutRenewals drops the fields that change when an enrolled host renews its certificate.
+func (all tables) withoutRenewals() tables {
+	for _, host := range all["enrollment-hosts"] {
+		for _, field := range []string{"Revision", "NotAfter", "Renewed", "HTTPSPort"} {
+			delete(host, field)
+		}
+	}
+	return all
+}
+
+// withoutFinalization drops the tables that a finalization writes.
+func (all tables) withoutFinalization() tables {
+	delete(all, "server-features")
+	delete(all, "finalized-releases")
+	delete(all, "required-releases")
 	return all
 }
 
