@@ -22,20 +22,11 @@ export GOFLAGS := $(filter-out $(BUILD_FLAGS),$(shell $(GO) -C / env GOFLAGS 2>/
 export CGO_ENABLED := 0
 WEB := httpapi/ui/web
 WEB_DEPS := $(WEB)/node_modules/.package-lock.json
-RELEASE_TABLE := internal/test/kit/proccluster/releases.txt
-# $(call releases_from,VERSION) is that version and all later ones.
-releases_from = $(shell sed -n '/^[0-9]/!d; /^$(1) /,$$s/ .*//p' $(RELEASE_TABLE))
-RELEASE_ROWS := $(shell sed -n '/^[0-9]/s/  */=/p' $(RELEASE_TABLE))
-commit_of = $(or $(patsubst $(1)=%,%,$(filter $(1)=%,$(RELEASE_ROWS))),$(error $(RELEASE_TABLE) does not list $(1)))
-RELEASES := $(call releases_from,0.1.0)
-# A run of some of a suite's tests can name the releases that they start, such as WITH_RELEASES='0.6.0 last'. No others are built.
-WITH_RELEASES := $(RELEASES)
-selected = $(filter $(WITH_RELEASES:last=$(lastword $(RELEASES))),$(1))
-# $(call released,VERSIONS) names their binaries, which are built from git history. In a checkout without it, copy them to these paths.
-released = $(foreach v,$(call selected,$(1)),bin/lictor-$(call commit_of,$v))
-K8S_RELEASES := $(call selected,$(call releases_from,0.4.0))
-RELEASED_K8S := $(foreach v,$(K8S_RELEASES),bin/lictor-k8s-$(call commit_of,$v))
-RELEASED_CHARTS := $(foreach v,$(K8S_RELEASES),bin/chart-$(call commit_of,$v).tgz)
+# The previous release is the last row of this table. It is built from git history. In a checkout without it, copy its files to these paths.
+PREVIOUS_COMMIT := $(shell sed -n '$$s/.* //p' internal/test/kit/proccluster/releases.txt)
+PREVIOUS := bin/lictor-$(PREVIOUS_COMMIT)
+PREVIOUS_K8S := bin/lictor-k8s-$(PREVIOUS_COMMIT)
+PREVIOUS_CHART := bin/chart-$(PREVIOUS_COMMIT).tgz
 GO_TEST = $(GO) test -vet=off
 # $(call list,PREFIX) FILE prints the targets that start with PREFIX and have a comment.
 list = awk -F ':.* \#\# ' '/^\#\#@/ { print substr($$0, 5) } NF > 1 && /^[a-z0-9-]+:/ { sub(/^$(1)/, "", $$1); printf "  %-15s %s\n", $$1, $$2 }'
@@ -67,10 +58,8 @@ ui-pictures: build $(WEB_DEPS)
 	cd $(WEB) && npx playwright test -c tests/pictures
 bench-chart:
 	$(GO) run ./internal/test/bench/chart
-last-release:
-	@echo $(lastword $(RELEASES))
-upgrade-fixtures: $(call released,$(RELEASES))
-	$(UPGRADE_TEST) -run 'TestGenerateFixtures/$(value RUN)' -generate
+upgrade-fixtures: $(PREVIOUS)
+	$(UPGRADE_TEST) -run TestGenerateFixtures -generate
 clean: ## remove bin/
 	rm -rf bin
 
@@ -158,9 +147,9 @@ e2e-% bench-%:
 
 $(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
-$(call released,$(RELEASES)):
-	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(@:bin/lictor-%=%) $@
-$(RELEASED_K8S):
-	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(@:bin/lictor-k8s-%=%) $@ cmd/lictor-k8s
-$(RELEASED_CHARTS):
-	mkdir -p bin && git archive --prefix=lictor/ -o $@ $(@:bin/chart-%.tgz=%):dist/helm/lictor
+$(PREVIOUS):
+	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(PREVIOUS_COMMIT) $@
+$(PREVIOUS_K8S):
+	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(PREVIOUS_COMMIT) $@ cmd/lictor-k8s
+$(PREVIOUS_CHART):
+	mkdir -p bin && git archive --prefix=lictor/ -o $@ $(PREVIOUS_COMMIT):dist/helm/lictor

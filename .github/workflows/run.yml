@@ -31,7 +31,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the releases are built from the history
+          fetch-depth: 0 # the previous release is built from the history
           persist-credentials: false
       - name: Let root use the checkout
         run: chown -R root:root .

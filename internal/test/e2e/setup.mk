@@ -1,5 +1,5 @@
 # What the steps in .ci/steps need. It is downloaded and built first, so that suites can run side by side and without a network.
-.PHONY: modules web-deps api-clients release-last k8s-releases skewable skewable-k8s
+.PHONY: modules web-deps api-clients previous previous-k8s skewable skewable-k8s
 
 modules:
 	for module in . cmd/lictor-k8s cmd/lictor-discover dist/tools internal/test/bench/peers; do $(GO) mod download -C $$module || exit; done
@@ -13,10 +13,8 @@ skewable:
 skewable-k8s: skewable
 	$(GO) build -C cmd/lictor-k8s -overlay $(abspath bin/overlay/overlay.json) -ldflags '$(GO_LDFLAGS)' -o $(abspath bin/lictor-k8s-skewable) .
 
-$(foreach version,$(RELEASES),$(eval release-$(version): $(call released,$(version))))
-$(foreach version,$(RELEASES),$(eval releases-from-$(version): $(call released,$(call releases_from,$(version)))))
-release-last: release-$(lastword $(RELEASES))
-k8s-releases: $(RELEASED_K8S)
+previous: $(PREVIOUS)
+previous-k8s: $(PREVIOUS_K8S)
 
 # cross-OS-ARCH fills the build cache for a platform.
 cross-%:

@@ -1,7 +1,6 @@
 # The end-to-end suites. `make e2e SUITE=NAME` runs the target e2e-NAME. In most, RUN=REGEXP selects tests.
 E2E = $(GO_TEST) -v -count=1 -tags $(TAGS),e2e -run '$(value RUN)'
 UPGRADE_TEST = $(E2E) -parallel 5 -timeout 20m ./internal/test/e2e/upgrade
-COMPAT ?= $(call releases_from,0.3.0)
 
 e2e-api: build ## run the tests of Consul's Go client against the agent; RUN=REGEXP selects tests
 	$(E2E) -parallel 4 -timeout 20m -run 'Client/./$(value RUN)' ./internal/test/e2e/apisuite
@@ -30,7 +29,7 @@ e2e-deploy: build ## validate the monitoring, Compose and Kubernetes files in di
 	dist/helm/manifest | diff dist/kubernetes.yaml - || { echo "run: dist/helm/manifest >dist/kubernetes.yaml"; exit 1; }
 e2e-dist: dist ## test the release files, and installing the last commit from source; needs dpkg, gpg and unzip, and root and rpm for all tests
 	PLATFORMS='$(PLATFORMS)' DISCOVER_PLATFORMS='$(DISCOVER_PLATFORMS)' $(E2E) -timeout 20m ./internal/test/e2e/install
-e2e-envoy: build $(call released,0.7.2 0.8.0) ## send real traffic through Envoy during routine work, denies and upgrades, also between peers and in pods without an agent; takes RUN=REGEXP; needs Linux, iproute2, iptables, prometheus, and Envoy in PATH or ENVOY=/path
+e2e-envoy: build $(PREVIOUS) ## send real traffic through Envoy during routine work, denies and upgrades, also between peers and in pods without an agent; takes RUN=REGEXP; needs Linux, iproute2, iptables, prometheus, and Envoy in PATH or ENVOY=/path
 	$(E2E) -parallel 6 -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/envoy
 e2e-envoy-manual: build ## run the manual's Envoy examples and a Nomad job on the production cluster; RUN=REGEXP follows TestEnvoy; needs what programs needs, and Envoy in PATH or ENVOY=/path
 	$(E2E) -timeout 30m -run 'TestEnvoy$(value RUN)' ./internal/test/e2e/production
@@ -49,11 +48,11 @@ e2e-guides: build ## run the commands of the guides and compare their output; RU
 	$(E2E) -parallel 4 -run 'Shell|(Pages|Demonstrations)/($(or $(value RUN),.))' ./internal/test/e2e/guides
 e2e-helm-calendar: skewable-k8s ## let the Helm chart's certificates and CA expire, on a real control plane; needs what kubernetes needs
 	$(E2E) -timeout 20m -run TestCalendar ./internal/test/e2e/kubernetes
-e2e-kubernetes: build build-k8s $(call released,$(K8S_RELEASES)) $(RELEASED_K8S) $(RELEASED_CHARTS) ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/e2e/kubernetes
+e2e-kubernetes: build build-k8s $(PREVIOUS) $(PREVIOUS_K8S) $(PREVIOUS_CHART) ## test the Helm chart and the sync on a real control plane; takes RUN=REGEXP and KEEP=1; needs root: see internal/test/e2e/kubernetes
 	$(E2E) -parallel 8 -timeout $(if $(KEEP),0,20m) -skip TestCalendar ./internal/test/e2e/kubernetes $(if $(KEEP),-keep)
 e2e-loadbalancer: build ## register services through HAProxy while agents are killed, frozen and partitioned; needs Linux, haproxy, iproute2 and iptables
 	$(E2E) -exec 'unshare --map-root-user --net' ./internal/test/e2e/loadbalancer
-e2e-mesh: build $(call released,$(call releases_from,0.3.0)) ## send real traffic through built-in proxies; takes RUN=REGEXP and SEED=N; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
+e2e-mesh: build $(PREVIOUS) ## send real traffic through built-in proxies; takes RUN=REGEXP and SEED=N; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
 	$(E2E) -parallel 12 -exec 'unshare --map-root-user --net' ./internal/test/e2e/meshtraffic -seed $(or $(SEED),0)
 e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path
 	$(E2E) -timeout 20m ./internal/test/e2e/migration
@@ -61,23 +60,23 @@ e2e-mistakes: build ## stage usual set-up mistakes, and require that the log and
 	$(E2E) -parallel 12 -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/mistakes
 e2e-outside: build ## break everything around the agent, such as check targets, S3, Vault, folders, scripts and clients; RUN=TestQuick selects the gate's part; needs Linux and iproute2, and root and /dev/fuse for all tests
 	$(E2E) -parallel 32 -timeout 30m ./internal/test/e2e/outside
-e2e-production: build $(call released,$(call releases_from,0.4.0)) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
+e2e-production: build $(PREVIOUS) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
 	$(E2E) -timeout 30m -skip 'TestPrograms|TestDatacenters|TestEnvoy' ./internal/test/e2e/production
 e2e-programs: build ## run Nomad, Vault, Patroni, Traefik, Prometheus, Spring and py-consul against the production cluster; needs Linux, root and what .ci/programs and .ci/clients install
 	$(E2E) -timeout 20m -run 'TestPrograms/$(value RUN)' ./internal/test/e2e/production
-e2e-release-compat: build $(call released,$(COMPAT) 0.6.0 0.7.0) ## fail if a request, awkward client, exit code or configuration of a release stops working; COMPAT=VERSION selects releases; needs Linux, iproute2, iptables and nginx
-	.ci/release-compat $(call released,$(COMPAT))
+e2e-release-compat: build $(PREVIOUS) ## fail if a request, awkward client, exit code or configuration of the previous release stops working; needs Linux, iproute2, iptables and nginx
+	.ci/release-compat $(PREVIOUS)
 	$(E2E) -parallel 4 -exec 'unshare --map-root-user --net' ./internal/test/e2e/clientcompat
 e2e-routine: build ## deploy, reload, rotate keys, restart, autoscale, replace the servers and back up, unnoticed by applications; needs Linux, iproute2, and Patroni and PostgreSQL from .ci/programs
 	$(E2E) -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/routine
 e2e-soak: build ## an hour of locks and sessions, a leader killed every minute; SOAK_TIME=10m for less
 	$(E2E) -timeout 25h -run TestSoak ./internal/test/e2e/soak
 e2e-systemd: PLATFORMS = linux/amd64
-e2e-systemd: dist $(call released,0.6.0) ## install, upgrade, reboot and cut the power in a QEMU guest with systemd; needs root on Debian amd64, iproute2 and TUN devices
+e2e-systemd: dist $(PREVIOUS) ## install, upgrade, reboot and cut the power in a QEMU guest with systemd; needs root on Debian amd64, iproute2 and TUN devices
 	image=$$(.ci/guest-image) && $(E2E) -timeout 40m -exec 'unshare --net' ./internal/test/e2e/systemd -image $$image
 e2e-ui: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or CHROMIUM=/path/to/browser
 	cd $(WEB) && npm test
-e2e-upgrade: build skewable $(call released,$(RELEASES)) ## open data written by the releases, upgrade clusters from them and roll back
+e2e-upgrade: build skewable $(PREVIOUS) ## open the data of every release, and upgrade clusters from the previous one and roll back; needs Linux for all tests
 	$(UPGRADE_TEST)
 e2e-vault: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault in PATH, or VAULT=/path/to/vault
 	$(E2E) -parallel 12 ./internal/test/e2e/vault

@@ -14,7 +14,7 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// bystanderDeadline limits requests that take milliseconds on an idle machine. 0.6.0 delays them for 16 s or more.
+// bystanderDeadline limits requests that take milliseconds on an idle machine. An agent that lets slow clients hold them up needs 16 s or more.
 const bystanderDeadline = 10 * time.Second
 
 // bystand is an ordinary program with the same address and token as the slow clients. For at least two seconds, it writes and

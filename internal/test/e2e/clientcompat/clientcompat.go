@@ -2,5 +2,5 @@
 // Each must succeed. Run it with make e2e SUITE=release-compat.
 //
 // To add a client, add a row to scenarios. It must check statuses and content, and may fail on time only after a deadline that
-// a loaded machine meets easily. If it reproduces a bug of a release, also name it in TestControl.
+// a loaded machine meets easily. Check that it fails without the fix that it guards.
 package clientcompat

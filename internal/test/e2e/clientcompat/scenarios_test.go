@@ -5,8 +5,6 @@ package clientcompat
 import (
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -24,7 +22,7 @@ const (
 // A client uses one agent, and returns an error if a response is wrong or late.
 type client func(*proccluster.Agent) error
 
-// A setup starts a cluster and stores a client's data. It fails the test on an error, so that TestControl never takes that for a symptom.
+// A setup starts a cluster and stores a client's data. It fails the test on an error.
 type setup func(t *testing.T, binary string) (*proccluster.Cluster, client)
 
 // A scenario is one kind of client, with its own cluster.
@@ -79,31 +77,6 @@ func TestClients(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			proccluster.Must(t, s.setup.run(t, proccluster.Binary(), s.roles...))
-		})
-	}
-}
-
-// The scenarios must find each known bug of a release, by its symptom.
-func TestControl(t *testing.T) {
-	for _, known := range []struct{ release, scenario, role, symptom string }{
-		{"0.6.0", "slow-readers", atClient, "bystander's read: no response"},
-		{"0.6.0", "slow-uploaders", atClient, "bystander's write: no response"},
-		{"0.6.0", "reads-at-quota", atClient, "status 429"},
-		{"0.6.0", "short-timeouts", atClient, "no retry succeeded"},
-		{"0.6.0", "half-closed-lists", atServer, "status 500"},
-		{"0.6.0", "half-closed-reads", atClient, "status 500"},
-		{"0.6.0", "half-closed-writes", atClient, "status 500"},
-		{"0.7.0", "unread-responses", atClient, "bystander's list: no response"},
-		{"0.7.0", "headers-before-bodies", atClient, "i/o timeout"},
-		{"0.7.0", "silent-server", atClient, "no retry succeeded"},
-	} {
-		t.Run(known.scenario, func(t *testing.T) {
-			t.Parallel()
-			s := scenarios[slices.IndexFunc(scenarios, func(s scenario) bool { return s.name == known.scenario })]
-			err := s.setup.run(t, proccluster.Released(known.release).Binary(), known.role)
-			if t.Logf("%s: %v", known.release, err); err == nil || !strings.Contains(err.Error(), known.symptom) {
-				t.Errorf("want an error with %q", known.symptom)
-			}
 		})
 	}
 }

@@ -1,7 +1,7 @@
 // Package envoy sends HTTP/1.1, gRPC, WebSocket and TCP traffic through real Envoy proxies. Run it with `make e2e SUITE=envoy`,
 // which gives it a network namespace with only a loopback interface.
 //
-// It needs ip, iptables and Envoy 1.36 or later in PATH, or ENVOY=/path/to/envoy. It also runs 0.7.2 from bin/. LICTOR replaces bin/lictor.
+// It needs ip, iptables and Envoy 1.36 or later in PATH, or ENVOY=/path/to/envoy. It also runs the previous release. LICTOR replaces bin/lictor.
 // A test fails if Envoy rejects an update, unless the test calls ExpectRejection.
 //
 // A test combines these parts:

@@ -27,7 +27,6 @@ type peerOptions struct {
 	acls         bool
 	defaultAllow bool
 	production   bool   // three servers and a client agent, instead of one server that also serves the proxies
-	oldClient    string // the binary of a further client agent
 	clusterID    string // the default is random
 }
 
@@ -48,8 +47,6 @@ func startPeer(t *testing.T, name string, o peerOptions) *peer {
 	}
 	if o.production {
 		config.Servers, config.Clients = 3, 1
-	} else if o.oldClient != "" {
-		config.Clients = 1
 	}
 	c := proccluster.New(t, config)
 	for _, s := range c.Servers {
@@ -61,8 +58,6 @@ func startPeer(t *testing.T, name string, o peerOptions) *peer {
 	p := &peer{name: name, cluster: c, caKey: key, mesh: &mesh{options: options{acls: o.acls, drain: shortDrain}, Agent: c.Server(0), server: c.Server(0), t: t}}
 	if o.production {
 		p.Agent = c.Client(0)
-	} else if o.oldClient != "" {
-		c.Client(0).Path = o.oldClient
 	}
 	c.Start()
 	p.proxyDefaults(nil)

@@ -282,36 +282,3 @@ func TestPeerOnlyOneSideOptsIn(t *testing.T) {
 	}
 	awaitAllowed(t, web.dial, allProtocols()...)
 }
-
-// A sidecar of 0.8.0 would admit the gateway under default allow, whatever the intentions say about the peer.
-func TestPeerSkipsOlderAgent(t *testing.T) {
-	t.Parallel()
-	east := startPeer(t, "east", peerOptions{defaultAllow: true, oldClient: proccluster.Released("0.8.0").Binary()})
-	p := peering{east: east, west: startPeer(t, "west", peerOptions{})}
-	old := east.in(t)
-	old.Agent = east.cluster.Client(0)
-	proxies := map[string]*proxy{"api": old.startSidecar(instance{service: "api"}), "db": old.startSidecar(instance{service: "db"})}
-	east.accept(p.west)
-	east.gateway = east.startGateway("mesh")
-	p.startServices()
-	for service := range proxies {
-		east.awaitHealthy(service, 2)
-	}
-	for _, protocol := range []protocol{httpRequests(), tcpStream()} {
-		skipped := proxies[protocol.service].app
-		local := func(service string) (net.Conn, error) {
-			return east.service("web").dial(east.gateway.public, east.internalSNI(service))
-		}
-		awaitServedBy(t, local, protocol, skipped) // so the gateway knows that instance
-		awaitAllowed(t, p.fromWest("web"), protocol)
-		before := skipped.served.Load()
-		for range 10 {
-			must(t, protocol.once(p.fromWest("web")))
-		}
-		east.put("agent/service/deregister/"+protocol.service, nil)
-		awaitRefused(t, p.fromWest("web"), protocol)
-		if n := skipped.served.Load() - before; n > 0 {
-			t.Errorf("%s: the older agent's instance got %d calls of the peer", protocol.name, n)
-		}
-	}
-}

@@ -14,16 +14,13 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// inlineRelease is the last release that puts certificates and intentions into listeners for every Envoy.
-func inlineRelease() string { return proccluster.Released("0.7.2").Binary() }
-
-// The proxies keep running. Their listeners change, so the test uses Envoy's long drain time.
+// The proxies keep running. Their listeners may change, so the test uses Envoy's long drain time.
 func TestUpgradeAndRollback(t *testing.T) {
 	forEach(t, destinations(), func(t *testing.T, d destination) {
-		s := startScene(t, options{binary: inlineRelease()}, d)
+		s := startScene(t, options{binary: proccluster.PreviousBinary()}, d)
 		l := startRequests(t, s.web.dial)
 		other := s.native("other", s.services)
-		for _, binary := range []string{proccluster.Binary(), inlineRelease()} {
+		for _, binary := range []string{proccluster.Binary(), proccluster.PreviousBinary()} {
 			s.allow("web", "other")
 			awaitAllowed(t, other, allProtocols()...)
 			s.awaitRenewal(func() { s.replaceAgent(binary) }, anyRenewal)
@@ -50,7 +47,7 @@ func (m *mesh) replaceAgent(binary string) {
 // Dashboards and alerts must keep working, also after Envoy has restarted with this build's bootstrap.
 func TestMetricNamesStay(t *testing.T) {
 	forEach(t, destinations(), func(t *testing.T, d destination) {
-		s := startScene(t, options{binary: inlineRelease()}, d)
+		s := startScene(t, options{binary: proccluster.PreviousBinary()}, d)
 		before := s.usedMetrics()
 		s.replaceAgent(proccluster.Binary())
 		for _, e := range s.proxies {

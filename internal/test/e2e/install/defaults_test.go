@@ -27,15 +27,20 @@ var changes = map[string]string{
 	"dangling link": "ln -sf ../missing.hcl " + defaults,
 }
 
-// buildPackages builds the packages of two releases, and two versions of the working tree's, in one directory per version.
+// ownerPackage defines a package that owns 0-defaults.hcl, as the first packages did. A host's package database remembers that.
+const ownerPackage = `{name: lictor, arch: $ARCH, version: 0.0.1, maintainer: Lictor, contents: [
+	{src: "$REPO/dist/package/0-defaults.hcl", dst: /etc/lictor.d/0-defaults.hcl, type: config|noreplace, file_info: {mode: 0640}}]}`
+
+// buildPackages builds ownerPackage, the package of the previous release, and two versions of the working tree's, in one directory each.
 // They hold a stand-in for the binary, so that an installation takes milliseconds.
 func buildPackages(t *testing.T) string {
-	s := newShell(t)
+	s, previous := newShell(t), proccluster.Previous()
 	s.run(`printf '#!/bin/sh\n[ "$1" != man-pages ] || install -D -m 644 /dev/null "$2/lictor.1"\n' >lictor; chmod +x lictor
-		build() { "$REPO/.ci/build-package" $1 $2 lictor $2; }
-		build ` + proccluster.Released("0.5.0").Commit + ` 0.5.0
-		build ` + proccluster.Released("0.6.0").Commit + ` 0.6.0
+		build() { "$REPO/.ci/build-package" $1 $2 lictor ${3:-$2}; }
+		build ` + previous.Commit + " " + previous.Version + ` previous
 		build . 9.0.0; build . 9.1.0`)
+	s.run("cat >owner.yaml <<END\n" + ownerPackage + "\nEND\n" + `nfpm=$(go -C "$REPO/dist/tools" tool -n nfpm); mkdir owner
+		for format in deb rpm; do "$nfpm" package -f owner.yaml -p $format -t owner/lictor.$format; done`)
 	return s.dir
 }
 
@@ -90,7 +95,7 @@ func TestDefaultsFile(t *testing.T) {
 		t.Run(tool+"/"+name, func(t *testing.T) { test(newPackageHost(t, tool, packages)) })
 	}
 	for _, tool := range []string{"dpkg", "rpm"} {
-		for _, from := range []string{"0.5.0", "0.6.0", "9.0.0"} {
+		for _, from := range []string{"owner", "previous"} {
 			for name, change := range changes {
 				run(tool, "upgrade/"+from+"/"+name, func(h packageHost) {
 					h.run(h.install(from) + change)
@@ -103,8 +108,6 @@ func TestDefaultsFile(t *testing.T) {
 	}
 	run("dpkg", "remove and purge", testRemoveAndPurge)
 	run("dpkg", "interrupted", testInterruptedInstallations)
-	run("dpkg", "after a prompt", testUpgradeAfterPrompt)
-	run("dpkg", "downgrade", testDowngradeOfNewHost)
 	run("rpm", "erase", testErase)
 }
 
@@ -114,16 +117,13 @@ func testExistingDefaults(h packageHost) {
 }
 
 func testRollback(h packageHost) {
-	h.run(h.install("0.6.0") + editDefaults)
-	h.keepsConfig(h.install("9.0.0", "0.6.0") + "rm -f " + defaults + ".rpmnew")
-	if h.tool == "dpkg" { // needrestart runs after the rollback too
-		h.run("test -s root/etc/needrestart/conf.d/50-lictor-package.conf")
-	}
+	h.run(h.install("previous") + editDefaults)
+	h.keepsConfig(h.install("9.0.0", "previous"))
 	h.keepsConfig(h.install("9.0.0"))
 }
 
 func testRemoveAndPurge(h packageHost) {
-	h.run(h.install("0.6.0", "9.0.0"))
+	h.run(h.install("owner", "9.0.0"))
 	// At first dpkg knows the file as an obsolete conffile. After the purge it does not know it at all.
 	for range 2 {
 		h.run(editDefaults)
@@ -141,30 +141,11 @@ func testInterruptedInstallations(h packageHost) {
 	h.run(unpack + h.install("9.0.0"))
 	h.expectNewDefaults()
 
-	h.run(dpkg + "--purge lictor; " + h.install("0.5.0") + editDefaults)
+	h.run(dpkg + "--purge lictor; " + h.install("owner") + editDefaults)
 	h.keepsConfig(unpack)
 	h.keepsConfig(dpkg + "--configure lictor")
 	h.run(changes["deleted"])
 	h.keepsConfig(unpack + h.install("9.1.0"))
-}
-
-// The package of 0.6.0 stops at a prompt, and stays unconfigured.
-func testUpgradeAfterPrompt(h packageHost) {
-	h.run(h.install("0.5.0") + editDefaults)
-	edited := h.run("cat " + defaults)
-	if h.command(h.install("0.6.0")).Run() == nil {
-		h.Fatal("the upgrade to 0.6.0 succeeded, so this test cannot detect a prompt")
-	}
-	h.run(h.install("9.0.0"))
-	h.expect("cat "+defaults, edited)
-}
-
-// On a host that never had 0.6.0, its package prompts for an edited file. The manual's rollback must have the option that keeps the file.
-func testDowngradeOfNewHost(h packageHost) {
-	h.run(h.install("9.0.0") + editDefaults)
-	const option = `$(sed -n 's/.*apt install .*Dpkg::Options::=\([^ ]*\).*/\1/p' "$REPO/docs/operations/upgrade.md")`
-	h.keepsConfig(dpkg + option + " -i " + h.deb("0.6.0") + "; rm " + defaults + ".dpkg-dist")
-	h.keepsConfig(h.install("9.0.0"))
 }
 
 func testErase(h packageHost) {

@@ -43,7 +43,7 @@ func (c *cluster) createNodes() error {
 
 // createVolumes stands in for a storage provisioner, with enough volumes for the claims of all tests.
 func (c *cluster) createVolumes() error {
-	for i := range 48 + 3*len(chartReleases) { // each upgrade test has three servers
+	for i := range 51 {
 		name := fmt.Sprintf("volume-%d", i)
 		err := c.create("/api/v1/persistentvolumes", object{
 			"metadata": object{"name": name},

@@ -14,28 +14,17 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// chartReleases have a Helm chart. The Makefile builds their charts and binaries, and pods run those if the commit is their image's tag.
-var chartReleases = proccluster.ReleasesFrom("0.4.0")
-
-// imageSuffix returns what follows the names of an image's binaries in bin/.
+// imageSuffix returns what follows the names of an image's binaries in bin/. The previous release's image has its commit as the tag.
 func imageSuffix(image string) string {
-	for _, r := range chartReleases {
-		if strings.HasSuffix(image, ":"+r.Commit) {
-			return "-" + r.Commit
-		}
+	if commit := proccluster.Previous().Commit; strings.HasSuffix(image, ":"+commit) {
+		return "-" + commit
 	}
 	return ""
 }
 
 func TestUpgradeFromReleaseAndRollback(t *testing.T) {
-	t.Parallel()
-	for _, r := range chartReleases {
-		t.Run(r.Version, func(t *testing.T) { upgradeAndRollBack(t, r.Commit) })
-	}
-}
-
-func upgradeAndRollBack(t *testing.T, commit string) {
-	r := newRelease(t, "upgrade-"+commit)
+	commit := proccluster.Previous().Commit
+	r := newRelease(t, "upgrade")
 	r.allowHostPorts(t)
 	helm := func(args ...string) {
 		t.Helper()

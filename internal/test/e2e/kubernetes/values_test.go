@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"lictor/internal/test/kit/proccluster"
 )
 
 const allComponents = "--set=sync.enabled=true,client.enabled=true,serviceMonitor.enabled=true"
@@ -99,14 +101,10 @@ func TestNewValuesAreOptional(t *testing.T) {
 	chart := copyChart(t, t.TempDir())
 	want, err := kube.run("", "helm", "template", "lictor", chart, allComponents)
 	must(t, err)
-	for _, r := range chartReleases {
-		t.Run(r.Version, func(t *testing.T) {
-			old, err := os.ReadFile(filepath.Join(repository, "internal/test/e2e/kubernetes/testdata/values-"+r.Version+".yaml"))
-			must(t, errors.Join(err, writeFile(filepath.Join(chart, "values.yaml"), old, 0o644)))
-			got, err := kube.run("", "helm", "template", "lictor", chart, allComponents)
-			must(t, errors.Join(err, expect("manifests", got, want)))
-		})
-	}
+	old, err := kube.run("", "helm", "show", "values", filepath.Join(repository, "bin/chart-"+proccluster.Previous().Commit+".tgz"))
+	must(t, errors.Join(err, writeFile(filepath.Join(chart, "values.yaml"), []byte(old), 0o644)))
+	got, err := kube.run("", "helm", "template", "lictor", chart, allComponents)
+	must(t, errors.Join(err, expect("manifests", got, want)))
 }
 
 func TestImpossibleValues(t *testing.T) {

@@ -2,5 +2,5 @@
 // gives it a network namespace with only a loopback interface.
 //
 // It needs ip, iptables, h2load, nginx, grpcurl and traefik in PATH, and the module websockets for /usr/bin/python3.
-// It also runs 0.3.0 and every later release from bin/. LICTOR replaces bin/lictor.
+// It also runs the previous release. LICTOR replaces bin/lictor.
 package meshtraffic

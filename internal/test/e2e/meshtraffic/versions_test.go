@@ -23,28 +23,16 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// release030 is the old proxy, which relays bytes without parsing HTTP.
-var release030 = proccluster.Released("0.3.0").Binary()
-
 func TestProxiesWorkWithRelease(t *testing.T) {
-	t.Parallel()
-	for _, r := range proccluster.ReleasesFrom("0.4.0") {
-		for role, o := range map[string]options{
-			"outbound": {protocol: "http", outbound: r.Binary()},
-			"inbound":  {protocol: "http", inbound: r.Binary()},
-			"agent":    {protocol: "http", agent: r.Binary()},
-		} {
-			t.Run(r.Version+"-"+role, func(t *testing.T) {
-				t.Parallel()
-				checkIntentions(t, o)
-			})
-		}
-	}
-}
-
-func TestOldProxyCallsNewProxy(t *testing.T) {
+	previous := proccluster.PreviousBinary()
 	forEachProtocol(t, func(t *testing.T, protocol string) {
-		checkIntentions(t, options{protocol: protocol, outbound: release030})
+		for role, o := range map[string]options{
+			"outbound": {protocol: protocol, outbound: previous},
+			"inbound":  {protocol: protocol, inbound: previous},
+			"agent":    {protocol: protocol, agent: previous},
+		} {
+			t.Run(role, func(t *testing.T) { checkIntentions(t, o) })
+		}
 	})
 }
 
@@ -58,31 +46,18 @@ func checkIntentions(t *testing.T, o options) {
 	checkDenial(t, web.upstream)
 }
 
-// The old proxy relays bytes, so the new one talks to the application, which may speak only HTTP/1.1 whatever its protocol says.
-func TestNewProxyCallsOldProxy(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct{ declared, spoken string }{{"http", "http"}, {"http2", "http2"}, {"http2", "http"}} {
-		t.Run(c.declared+"-speaks-"+c.spoken, func(t *testing.T) {
-			t.Parallel()
-			m := startMesh(t, options{protocol: c.declared, defaultPolicy: "allow", inbound: release030})
-			m.startAPI("api", startBackend(t, c.spoken).port)
-			checkRequests(t, m.startWeb().upstream)
-		})
-	}
-}
-
 func TestNewProxiesOnOldAgent(t *testing.T) {
 	t.Parallel()
-	runCanary(t, options{protocol: "http", agent: release030}, 10, 100)
+	runCanary(t, options{protocol: "http", agent: proccluster.PreviousBinary()}, 10, 100)
 }
 
-// forEachPair runs a test with new proxies, and with an old proxy on either side. Only a new inbound proxy enforces L7 intentions.
+// forEachPair runs a test with new proxies, and with one of the previous release on either side.
 func forEachPair(t *testing.T, protocol string, test func(t *testing.T, m *mesh)) {
 	t.Parallel()
 	for name, o := range map[string]options{
 		"new":          {protocol: protocol},
-		"old-outbound": {protocol: protocol, outbound: release030},
-		"old-inbound":  {protocol: protocol, inbound: release030, defaultPolicy: "allow"},
+		"old-outbound": {protocol: protocol, outbound: proccluster.PreviousBinary()},
+		"old-inbound":  {protocol: protocol, inbound: proccluster.PreviousBinary()},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -185,17 +160,9 @@ func failureResults(t *testing.T, o options) map[result]bool {
 	return results
 }
 
-// The results are a success and the application's two errors. 0.4.0 adds the proxy's error for the stopped application,
-// whereas later releases send that request to the other instance.
 func TestFailuresAreUnchangedWithRelease(t *testing.T) {
-	t.Parallel()
-	t.Run("0.4.0", func(t *testing.T) { checkFailuresAreUnchanged(t, proccluster.Released("0.4.0").Binary(), 4) })
-	for _, r := range proccluster.ReleasesFrom("0.5.0") {
-		t.Run(r.Version, func(t *testing.T) { checkFailuresAreUnchanged(t, r.Binary(), 3) })
-	}
-}
-
-func checkFailuresAreUnchanged(t *testing.T, release string, results int) {
+	const results = 3 // a success and the application's two errors
+	release := proccluster.PreviousBinary()
 	forEachProtocol(t, func(t *testing.T, protocol string) {
 		want := failureResults(t, options{protocol: protocol, inbound: release, outbound: release})
 		if len(want) != results {
@@ -215,11 +182,8 @@ func checkFailuresAreUnchanged(t *testing.T, release string, results int) {
 }
 
 func TestForgedFailureCausesNoSecondDelivery(t *testing.T) {
-	pairs := map[string]options{"new": {}}
-	for _, r := range proccluster.ReleasesFrom("0.3.0") {
-		pairs[r.Version+"-inbound"] = options{inbound: r.Binary()}
-		pairs[r.Version+"-outbound"] = options{outbound: r.Binary()}
-	}
+	previous := proccluster.PreviousBinary()
+	pairs := map[string]options{"new": {}, "old-inbound": {inbound: previous}, "old-outbound": {outbound: previous}}
 	forEachProtocol(t, func(t *testing.T, protocol string) {
 		for name, o := range pairs {
 			t.Run(name, func(t *testing.T) {
@@ -239,32 +203,6 @@ func TestForgedFailureCausesNoSecondDelivery(t *testing.T) {
 				}
 			})
 		}
-	})
-}
-
-// The old proxy denies a caller by closing its connection, which must not count as a failure of the instance.
-func TestDenialByOldProxyCausesNoFailover(t *testing.T) {
-	forEachProtocol(t, func(t *testing.T, protocol string) {
-		m := startMesh(t, options{protocol: protocol, defaultPolicy: "allow", inbound: release030})
-		m.write(`Kind = "service-defaults", Name = "backup", Protocol = %q`, protocol)
-		m.write(`Kind = "service-resolver", Name = "api", Failover { "*" { Service = "backup" } }`)
-		m.write(`Kind = "service-intentions", Name = "api", Sources = [{ Name = "web", Action = "deny" }]`)
-		api, backup := startBackend(t, protocol), startBackend(t, protocol)
-		denying := m.startAPI("api", api.port)
-		for _, s := range []sidecar{denying, m.startInstance("backup", "backup", backup.port)} {
-			must(t, s.WaitListening(s.public))
-		}
-		web := m.startWeb()
-		for range 20 { // more than an ejection takes
-			if expectStatus(web.upstream, "/", http.StatusOK) == nil {
-				t.Error("a denied request succeeded")
-			}
-		}
-		if api.count("")+backup.count("") > 0 {
-			t.Fatalf("of 20 denied requests, %d reached api and %d its failover target", api.count(""), backup.count(""))
-		}
-		denying.Kill()
-		reachable(t, web.upstream) // the failover target does work
 	})
 }
 
@@ -347,7 +285,7 @@ func converse(addr string, o opening) error {
 	return nil
 }
 
-// With http in proxy-defaults, services that speak other protocols worked through the old proxies.
+// With http in proxy-defaults, some services speak other protocols.
 func TestOtherProtocolsPassUnlessL7RuleApplies(t *testing.T) {
 	forEachPair(t, "http", func(t *testing.T, m *mesh) {
 		allow := func() {
@@ -373,16 +311,12 @@ func TestOtherProtocolsPassUnlessL7RuleApplies(t *testing.T) {
 			}
 		}
 		expectPassed()
-		if m.inbound == "" {
-			m.permit("web", denyAdmin)
-			expectRefused("an L7 intention", http.StatusForbidden)
-			allow()
-			expectPassed()
-		}
-		if m.outbound == "" {
-			m.write(`Kind = "service-defaults", Name = "absent", Protocol = "http"`)
-			m.write(`Kind = "service-router", Name = "api", Routes = [{ Match { HTTP { PathPrefix = "/admin" } }, Destination { Service = "absent" } }]`)
-			expectRefused("a router", http.StatusServiceUnavailable)
-		}
+		m.permit("web", denyAdmin)
+		expectRefused("an L7 intention", http.StatusForbidden)
+		allow()
+		expectPassed()
+		m.write(`Kind = "service-defaults", Name = "absent", Protocol = "http"`)
+		m.write(`Kind = "service-router", Name = "api", Routes = [{ Match { HTTP { PathPrefix = "/admin" } }, Destination { Service = "absent" } }]`)
+		expectRefused("a router", http.StatusServiceUnavailable)
 	})
 }

@@ -3,7 +3,6 @@
 package production
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -50,44 +49,32 @@ func TestDirectory(t *testing.T) {
 	t.Run("Prometheus", func(t *testing.T) { s.checkPrometheus(t, "ok") })
 }
 
-// TestRollbacks upgrades a cluster that 0.5.0 built, rolls back to each release and upgrades from it, and then finalizes.
-// The names of a release's tasks start with its version, so RUN='Rollbacks/^([^0]|0\.7\.0)' leaves out the other releases.
-func TestRollbacks(t *testing.T) {
-	s := startDirectorySite(t, proccluster.Released("0.5.0").Binary())
+// TestRollback upgrades a cluster that the previous release built, rolls it back and upgrades it again.
+func TestRollback(t *testing.T) {
+	s := startDirectorySite(t, proccluster.PreviousBinary())
 	s.download(t, proccluster.Binary())
-	l, page := startLoad(t, s), readUpgradeTasks(t)
-	all := page.only(t, "Check", "Prepare", "Older agents")
-	for _, r := range slices.Backward(proccluster.ReleasesFrom("0.4.0")) {
-		all = append(all, s.rollbackTasks(t, r)...)
-	}
-	append(all, page.only(t, "Finalize")...).run(t, s, l)
+	l := startLoad(t, s)
+	upgrade := readTasks(t, "upgrade.md").only(t, "Check", "Prepare", "Upgrade")
+	slices.Concat(upgrade, s.rollbackTasks(t)).run(t, s, l)
+	s.checkBinary(t, proccluster.Binary())
 	l.checkWrites(t)
 }
 
-// rollbackTasks returns the tasks that roll back to the release and upgrade from it.
-func (s *site) rollbackTasks(t *testing.T, r proccluster.Release) tasks {
-	upgrade := "Older agents"
-	if r.AtLeast("0.6.0") {
-		upgrade = "Upgrade"
-	}
-	all := readUpgradeTasks(t).only(t, "Roll back", "Check", upgrade)
+// rollbackTasks returns the tasks that roll back to the previous release and upgrade from it.
+func (s *site) rollbackTasks(t *testing.T) tasks {
+	all := readTasks(t, "upgrade.md").only(t, "Roll back", "Check", "Upgrade")
 	all[0].before = func(t *testing.T) {
 		s.checkBinary(t, proccluster.Binary())
-		dir := filepath.Join(s.dir, "previous")
-		proccluster.Must(t, os.RemoveAll(dir))
-		buildPackage(t, r.Binary(), dir)
+		buildPackage(t, proccluster.PreviousBinary(), filepath.Join(s.dir, "previous"))
 	}
-	all[0].after = func(t *testing.T) { s.checkBinary(t, r.Binary()) }
-	for i := range all {
-		all[i].name = r.Version + "/" + all[i].name
-	}
+	all[0].after = func(t *testing.T) { s.checkBinary(t, proccluster.PreviousBinary()) }
 	return all
 }
 
-// TestAdoption upgrades a cluster that 0.5.0 built, and adopts enrollment while a lock is held on the client agent.
+// TestAdoption upgrades a cluster that the previous release built, and adopts enrollment while a lock is held on the client agent.
 // The rotations then show that no agent still uses the directory's certificate or gossip key.
 func TestAdoption(t *testing.T) {
-	s := startDirectorySite(t, proccluster.Released("0.5.0").Binary())
+	s := startDirectorySite(t, proccluster.PreviousBinary())
 	s.addHosts(t, newerClient)
 	s.download(t, proccluster.Binary())
 	l := startLoad(t, s)
@@ -100,7 +87,7 @@ func TestAdoption(t *testing.T) {
 		proccluster.Must(t, s.api(t, clientAddr).Call("PUT", "/v1/session/create", nil, &session))
 		s.admin(t, "lictor kv put -acquire -session="+session.ID+" lock held")
 	}
-	append(readUpgradeTasks(t).only(t, "Check", "Prepare", "Older agents", "Finalize"), *adopt).run(t, s, l)
+	append(readTasks(t, "upgrade.md").only(t, "Check", "Prepare", "Upgrade"), *adopt).run(t, s, l)
 	l.checkWrites(t)
 
 	s.admin(t, "rm -r lictor-cluster")

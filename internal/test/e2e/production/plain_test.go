@@ -71,11 +71,11 @@ func TestPlainTasks(t *testing.T) {
 	slices.Concat(all[:rebuild], backup, all[rebuild:]).run(t, s, l)
 }
 
-// TestPlainUpgrade rolls a plain cluster back to the last release, and upgrades it again.
+// TestPlainUpgrade rolls a plain cluster back to the previous release, and upgrades it again.
 func TestPlainUpgrade(t *testing.T) {
 	s, _ := startPlainSite(t)
-	l, releases := startPlainLoad(t, s), proccluster.Releases()
-	slices.Concat(readTasks(t, "upgrade.md").only(t, "Prepare"), s.rollbackTasks(t, releases[len(releases)-1])).run(t, s, l)
+	l := startPlainLoad(t, s)
+	slices.Concat(readTasks(t, "upgrade.md").only(t, "Prepare"), s.rollbackTasks(t)).run(t, s, l)
 	s.checkBinary(t, proccluster.Binary())
 	if len(l.acknowledged()) == 0 {
 		t.Error("no write was acknowledged")

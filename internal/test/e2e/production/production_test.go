@@ -39,7 +39,7 @@ func TestManual(t *testing.T) {
 	t.Run("Tasks", func(t *testing.T) {
 		s.addHosts(t, "10.0.0.4", "10.0.0.5", "10.0.0.6", "10.0.0.7", "10.0.0.8", namedClient, imageClient, newerClient)
 		l := startLoad(t, s)
-		// An enrolled cluster cannot run releases before 0.6.0. TestDirectory runs the rest of the upgrade page.
+		// TestDirectory and TestRollback run the rest of the upgrade page.
 		upgrade := readTasks(t, "upgrade.md").only(t, "Check", "Prepare", "Upgrade")
 		slices.Concat(hostTasks(t, s), readTasks(t, "security.md"), rotationTasks(t, s), upgrade, backupTasks(t, s, l)).run(t, s, l)
 		s.checkPrometheus(t, "ok")

@@ -30,13 +30,6 @@ func readTasks(t *testing.T, page string) tasks {
 	return all
 }
 
-// readUpgradeTasks returns the tasks of upgrade.md, and its steps for older agents, which are in the changelog.
-func readUpgradeTasks(t *testing.T) tasks {
-	older := readTasks(t, "../changelog/0.6.0.md").find(t, "Upgrading")
-	older.name, older.section.Heading, older.inPlace = "upgrade.md/Older agents", "Older agents", true
-	return append(readTasks(t, "upgrade.md"), *older)
-}
-
 func (all tasks) index(t *testing.T, heading string) int {
 	i := slices.IndexFunc(all, func(task task) bool { return task.section.Heading == heading })
 	if i < 0 {

@@ -38,7 +38,7 @@ type scenario struct {
 func TestPackageUnderSystemd(t *testing.T) {
 	s := &scenario{guest: startGuest(t)}
 	s.cluster = startServer(t)
-	s.step(t, "install 0.6.0", s.installRelease)
+	s.step(t, "install the previous release", s.installRelease)
 	s.step(t, "upgrade", s.upgrade)
 	s.step(t, "check runs out of memory", s.exhaustMemory)
 	s.step(t, "sandbox", s.checkSandbox)
@@ -68,8 +68,8 @@ func (s *scenario) expectSameAgent(t *testing.T) {
 }
 
 func (s *scenario) installRelease(t *testing.T) {
-	dir, release := t.TempDir(), proccluster.Released("0.6.0")
-	proccluster.Run(t, "../../../../.ci/build-package", release.Commit, release.Version, release.Binary(), dir)
+	dir, release := t.TempDir(), proccluster.Previous()
+	proccluster.Run(t, "../../../../.ci/build-package", release.Commit, release.Version, proccluster.PreviousBinary(), dir)
 	s.run(t, "cat >release.deb; "+aptInstall+"./release.deb", readFile(t, filepath.Join(dir, "lictor.deb")))
 	s.run(t, "sudo tee -a /etc/lictor.d/0-defaults.hcl", `node_meta { edited = "yes" }`)
 	s.join(t)
@@ -106,7 +106,6 @@ func (s *scenario) runCheck(t *testing.T, script, status, output string) {
 	proccluster.Must(t, s.guestAPI().Call("PUT", "/v1/agent/check/deregister/script", nil, nil))
 }
 
-// The agent was started under the unit of 0.6.0, so this also shows that the upgrade protects it without systemctl restart.
 func (s *scenario) exhaustMemory(t *testing.T) {
 	s.run(t, "sudo systemctl set-property --runtime lictor MemoryMax=250M")
 	s.runCheck(t, "dd if=/dev/zero of=/dev/null bs=500M count=1 || exit 2", "critical", "Killed")

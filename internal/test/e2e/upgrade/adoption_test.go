@@ -36,21 +36,18 @@ func TestFixtureOfAdoptedDirectoryOpens(t *testing.T) {
 	a.verifyConsulFiles(dir, original)
 }
 
+// The previous release adopts a Consul server's data directory, is upgraded and is rolled back.
 func TestReleaseAdoptsConsulDirectory(t *testing.T) {
-	forEachRelease(t, "0.7.0", adoptUpgradeAndRollBack)
-}
-
-// The release adopts a Consul server's data directory, is upgraded and is rolled back.
-func adoptUpgradeAndRollBack(t *testing.T, from release) {
+	t.Parallel()
 	dir, original := extractConsulDirectory(t)
 	a := newAdopter(t, dir)
-	a.adopt(from.Binary())
+	a.adopt(previousBinary)
 	inSnapshot.write(a)
 	a.snapshot() // also takes a Raft snapshot
 	a.restart(proccluster.Binary())
 	a.verifyAdoption(original, inSnapshot)
 	inLog.write(a)
-	a.restart(from.Binary())
+	a.restart(previousBinary)
 	a.verifyAdoption(original, inSnapshot, inLog)
 	a.verifyConsulFiles(dir, original)
 }
@@ -88,7 +85,7 @@ func (a *agent) verifyAdoption(original archive, datasets ...dataset) {
 	a.waitFor("/v1/catalog/node/s1", `"ID":"`+string(original["node-id"])+`"`)
 	a.waitFor("/v1/agent/service/backup", `"Port":9101`)
 	a.waitFor("/v1/operator/keyring", consulGossipKey)
-	a.finalize()
+	a.waitFor(upgradeStatus, finalized)
 }
 
 // verifyConsulFiles stops the server, and checks that Consul's files are unchanged. The build must then detect a start of Consul

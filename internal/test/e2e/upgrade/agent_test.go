@@ -24,26 +24,19 @@ type object = map[string]any
 
 type release = proccluster.Release
 
-func binaryOf(version string) string { return proccluster.Released(version).Binary() }
+var previousBinary = proccluster.PreviousBinary()
 
 // forEachRelease runs a parallel subtest, named by version, for oldest and each later release.
-// The gate runs the last one if the name of t starts with TestRelease.
 func forEachRelease(t *testing.T, oldest string, test func(*testing.T, release)) {
 	t.Parallel()
-	for _, r := range proccluster.ReleasesFrom(oldest) {
-		t.Run(r.Version, func(t *testing.T) {
-			t.Parallel()
-			test(t, r)
-		})
+	for _, r := range proccluster.Releases() {
+		if r.AtLeast(oldest) {
+			t.Run(r.Version, func(t *testing.T) {
+				t.Parallel()
+				test(t, r)
+			})
+		}
 	}
-}
-
-// upgradedStatus returns a part of the upgrade status of a datacenter without enrollment that r created. r is 0.4.0 or later.
-func upgradedStatus(r release) string {
-	if r.AtLeast("0.7.0") {
-		return finalized
-	}
-	return `"Finalized":false,"OldestRelease":"0.4.0"`
 }
 
 // An agent is a server or client with ACLs and gossip encryption.
@@ -81,18 +74,20 @@ func (a *agent) restart(binary string) {
 	a.waitReady()
 }
 
-// startUpgraded starts a single server whose upgrade from the first release is not finalized, so it admits older servers.
-func (a *agent) startUpgraded() {
-	a.t.Helper()
-	a.start(binaryOf("0.1.0"))
-	a.waitReady()
-	a.restart(proccluster.Binary())
-}
-
 // waitReady waits until the agent reaches a leader and is alive in the catalog.
 func (a *agent) waitReady() {
 	a.t.Helper()
 	a.waitFor("/v1/health/node/"+a.Name+"?consistent", "Agent alive and reachable")
+}
+
+func (a *agent) waitForVoters(want int) {
+	a.t.Helper()
+	proccluster.Eventually(a.t, "the new server is a voter", func() error {
+		if r, _ := a.try(rootToken, "GET /v1/operator/raft/configuration", ""); strings.Count(r.Body, `"Voter":true`) != want {
+			return fmt.Errorf("want %d voters in %s", want, r.Body)
+		}
+		return nil
+	})
 }
 
 // stop sends SIGTERM and waits. Like Consul, an agent that stops without leaving exits with status 1.

@@ -65,14 +65,11 @@ func (d dataset) writeFeaturesOf030(server *agent) {
 	d.verifyFeaturesOf030(server)
 }
 
-// verifyFeaturesOf030 checks that a server serves what writeFeaturesOf030 wrote, and reports the features.
+// verifyFeaturesOf030 checks that a server serves what writeFeaturesOf030 wrote.
 func (d dataset) verifyFeaturesOf030(server *agent) {
 	server.t.Helper()
 	for _, r := range featureReadsOf030 {
 		server.waitFor(d.expand(r[0]), d.expand(r[1]))
-	}
-	for _, feature := range []string{"checks", "drain", "kv-undo", "quota", "thresh", "timeline"} {
-		server.waitFor(upgradeStatus, `{"Name":"`+feature+`","Release":"0.3.0"}`)
 	}
 }
 

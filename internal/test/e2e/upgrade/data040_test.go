@@ -25,13 +25,10 @@ func (d dataset) writeFeaturesOf040(server *agent) {
 	d.verifyFeaturesOf040(server)
 }
 
-// verifyFeaturesOf040 checks that a server serves what writeFeaturesOf040 wrote, and reports the features.
+// verifyFeaturesOf040 checks that a server serves what writeFeaturesOf040 wrote.
 func (d dataset) verifyFeaturesOf040(server *agent) {
 	server.t.Helper()
 	for _, r := range featureReadsOf040 {
 		server.waitFor(d.expand(r[0]), d.expand(r[1]))
-	}
-	for _, feature := range []string{"kv-bounds", "query-conditions", "registrations"} {
-		server.waitFor(upgradeStatus, `{"Name":"`+feature+`","Release":"0.4.0"}`)
 	}
 }

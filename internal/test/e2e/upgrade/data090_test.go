@@ -31,5 +31,4 @@ func (d dataset) verifyFeaturesOf090(server *agent) {
 	server.t.Helper()
 	server.waitFor(d.expand("/v1/peering/@"), `"PeerMesh":true`)
 	server.waitFor(d.expand("/v1/health/connect/exported?peer=@"), "PeerMeta")
-	server.waitFor(upgradeStatus, `{"Name":"peer-mesh","Release":"0.9.0"}`)
 }

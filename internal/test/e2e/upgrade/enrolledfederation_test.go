@@ -7,29 +7,25 @@ import (
 	"path/filepath"
 	"testing"
 
-	versions "lictor/internal/foundation/release"
 	"lictor/internal/test/kit/proccluster"
 )
 
-func TestReleaseInEnrolledFederation(t *testing.T) {
-	forEachRelease(t, "0.7.0", rollBackEnrolledFederation)
-}
-
-// Each binary adds a datacenter of the other, and the release opens datacenters that the build created.
+// Each binary adds a datacenter of the other, and the previous release opens datacenters that the build created.
 // The rollback happens in the middle of a CA rotation.
-func rollBackEnrolledFederation(t *testing.T, to release) {
+func TestReleaseInEnrolledFederation(t *testing.T) {
+	t.Parallel()
 	primary := startEnrolledCluster(t, proccluster.Binary())
 	server := primary.agents[0]
-	dc2 := primary.addDatacenter("dc2", to.Binary())
+	dc2 := primary.addDatacenter("dc2", previousBinary)
 	primary.verifyFederation("new-primary", dc2)
 
-	dc2.replace(dc2.agents[0], proccluster.Binary(), versions.Current)
+	dc2.replace(dc2.agents[0], proccluster.Binary())
 	primary.verifyFederation("upgraded", dc2)
 	server.run("cluster", "rotate-gossip-key", "-wan")
 	server.run("cluster", "rotate-ca", "trust")
 
 	server.snapshot() // the rollback opens a Raft snapshot of the new binary here
-	primary.replace(server, to.Binary(), to.Version)
+	primary.replace(server, previousBinary)
 	dc3 := primary.addDatacenter("dc3", proccluster.Binary())
 	primary.verifyFederation("old-primary", dc2, dc3)
 
@@ -38,7 +34,7 @@ func rollBackEnrolledFederation(t *testing.T, to release) {
 		if len(origins) == 0 {
 			t.Fatalf("%s has not recorded the origin of the primary", c.agents[0].Name)
 		}
-		c.replace(c.agents[0], to.Binary(), to.Version)
+		c.replace(c.agents[0], previousBinary)
 		proccluster.Must(t, compare(c.agents[0].tables(), tables{"replication-origins": origins}))
 	}
 	server.run("cluster", "rotate-ca", "switch")
@@ -51,7 +47,7 @@ func rollBackEnrolledFederation(t *testing.T, to release) {
 func (c *enrolledCluster) addDatacenter(name, binary string) *enrolledCluster {
 	token, err := c.agents[0].CLI("cluster", "datacenter", "token", name).Run()
 	proccluster.Must(c.t, err)
-	added := &enrolledCluster{t: c.t, dir: archive{"datacenter.token": []byte(token)}.extract(c.t), env: c.env, oldest: "0.7.0"}
+	added := &enrolledCluster{t: c.t, dir: archive{"datacenter.token": []byte(token)}.extract(c.t), env: c.env}
 	a := added.enroll("server-"+name, binary, "create",
 		"-output-dir="+added.dir, "-token-file="+filepath.Join(added.dir, "datacenter.token"), c.agents[0].Addr("server"))
 	a.start(a.Path)

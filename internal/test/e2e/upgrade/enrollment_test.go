@@ -4,7 +4,6 @@ package upgrade
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,67 +15,37 @@ import (
 )
 
 // The upgrade and the rollback each happen in the middle of a CA rotation, which the other binary continues.
-func TestEnrolledClusterFrom060(t *testing.T) {
+func TestReleaseInEnrolledCluster(t *testing.T) {
 	t.Parallel()
-	c := startEnrolledCluster(t, binaryOf("0.6.0"))
-	c.join("server-2", "server", binaryOf("0.6.0"))
-	c.join("server-3", "server", binaryOf("0.6.0"))
-	c.join("old-client", "client", binaryOf("0.6.0"))
+	c := startEnrolledCluster(t, previousBinary)
+	c.join("server-2", "server", previousBinary)
+	c.join("server-3", "server", previousBinary)
+	c.join("old-client", "client", previousBinary)
 	c.join("new-client", "client", proccluster.Binary())
 	server := c.agents[0]
 	c.write("before")
 	server.run("cluster", "rotate-ca", "trust")
 
-	c.replaceAll(proccluster.Binary(), versions.Current)
-	c.join("late-client", "client", binaryOf("0.6.0"))
+	c.replaceAll(proccluster.Binary())
+	c.join("late-client", "client", previousBinary)
 	c.write("during")
 	server.run("cluster", "rotate-gossip-key")
 	server.run("cluster", "rotate-ca", "switch")
 
-	c.replaceAll(binaryOf("0.6.0"), "0.6.0")
+	c.replaceAll(previousBinary)
 	server.run("cluster", "rotate-ca", "finish")
-	c.join("last-client", "client", binaryOf("0.6.0"))
+	c.join("last-client", "client", previousBinary)
 }
 
-func TestClientOf060JoinsNewEnrolledCluster(t *testing.T) {
+func TestReleasedClientJoinsEnrolledCluster(t *testing.T) {
 	t.Parallel()
 	c := startEnrolledCluster(t, proccluster.Binary())
 	c.write("before")
-	c.join("client", "client", binaryOf("0.6.0"))
+	c.join("client", "client", previousBinary)
 	for _, step := range []string{"trust", "switch", "finish"} {
 		c.agents[0].run("cluster", "rotate-ca", step)
 	}
 	c.datasets[0].verify(c.agents[1])
-}
-
-func TestReleaseRollbackBeforeAndAfterFinalization(t *testing.T) {
-	forEachRelease(t, "0.7.0", rollBackAroundFinalization)
-}
-
-// Only a cluster from before 0.7.0 can run the release without being finalized.
-func rollBackAroundFinalization(t *testing.T, to release) {
-	for leader, name := range []string{"new leader finalizes", "old leader finalizes"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := startEnrolledCluster(t, binaryOf("0.6.0"))
-			server := c.agents[0]
-			c.replace(server, proccluster.Binary(), versions.Current)
-			c.write("before")
-			c.replaceAll(to.Binary(), to.Version)
-			server.waitFor(upgradeStatus, `"Finalized":false`)
-
-			c.replaceAll(proccluster.Binary(), versions.Current)
-			c.join("server-2", "server", to.Binary())
-			setLeader(c.agents[leader])
-			server.finalize()
-			c.oldest = "0.7.0"
-			c.write("after")
-			c.replace(server, to.Binary(), to.Version)
-			for _, a := range c.agents {
-				a.waitFor(upgradeStatus, finalized)
-			}
-		})
-	}
 }
 
 // An enrolledCluster is a datacenter from lictor cluster create. Its agents also serve plain HTTP.
@@ -86,14 +55,10 @@ type enrolledCluster struct {
 	agents   []*agent // the first is a server
 	datasets []dataset
 	env      []string // of the hosts that join, or nil
-	oldest   string   // the oldest release that can open the data, according to the upgrade status
 }
 
 func startEnrolledCluster(t *testing.T, binary string) *enrolledCluster {
-	c := &enrolledCluster{t: t, dir: t.TempDir(), oldest: "0.7.0"}
-	if binary == binaryOf("0.6.0") {
-		c.oldest = "0.6.0"
-	}
+	c := &enrolledCluster{t: t, dir: t.TempDir()}
 	a := c.enroll("server-1", binary, "create", "-output-dir="+c.dir)
 	a.start(a.Path)
 	token, err := os.ReadFile(filepath.Join(c.dir, "management.token"))
@@ -129,18 +94,9 @@ func (c *enrolledCluster) join(name, role, binary string) {
 	a.start(a.Path)
 	a.waitReady()
 	if role == "server" {
-		c.waitForVoters(len(c.agents) + 1)
+		c.agents[0].waitForVoters(len(c.agents) + 1)
 	}
 	c.agents = append(c.agents, a)
-}
-
-func (c *enrolledCluster) waitForVoters(want int) {
-	proccluster.Eventually(c.t, "the new server is a voter", func() error {
-		if r, _ := c.agents[0].try(rootToken, "GET /v1/operator/raft/configuration", ""); strings.Count(r.Body, `"Voter":true`) != want {
-			return fmt.Errorf("want %d voters in %s", want, r.Body)
-		}
-		return nil
-	})
 }
 
 // write adds a dataset, a join token and a removed host.
@@ -153,20 +109,22 @@ func (c *enrolledCluster) write(d dataset) {
 }
 
 // replaceAll restarts each agent in place with another binary. The leader opens a Raft snapshot of the previous binary.
-func (c *enrolledCluster) replaceAll(binary, version string) {
-	server := c.agents[0]
+func (c *enrolledCluster) replaceAll(binary string) {
 	want := c.enrollmentTables()
 	for _, a := range c.agents {
-		c.replace(a, binary, version)
+		c.replace(a, binary)
 	}
-	server.waitFor(upgradeStatus, `{"Name":"enrollment","Release":"0.6.0"}`)
 	proccluster.Must(c.t, compare(c.enrollmentTables(), want))
 }
 
 // replace restarts one agent in place with another binary.
-func (c *enrolledCluster) replace(a *agent, binary, version string) {
+func (c *enrolledCluster) replace(a *agent, binary string) {
 	proccluster.Must(c.t, errors.Join(os.Remove(a.Path), os.Symlink(binary, a.Path)))
 	a.run("restart")
+	version := versions.Current
+	if binary == previousBinary {
+		version = proccluster.Previous().Version
+	}
 	a.waitFor("/v1/agent/self", `"lictor":"`+version)
 	for _, other := range c.agents {
 		other.waitReady()
@@ -174,7 +132,6 @@ func (c *enrolledCluster) replace(a *agent, binary, version string) {
 	for _, d := range c.datasets {
 		d.verify(a)
 	}
-	c.agents[0].waitFor(upgradeStatus, `"OldestRelease":"`+c.oldest+`"`)
 }
 
 // enrollmentTables returns the rows of enrollment, without the fields that a renewal changes.

@@ -11,11 +11,11 @@ import (
 )
 
 // startPeer starts the cluster that a fixture's peerings dial. Like the fixture, it has an address that no other test uses.
-func startPeer(t *testing.T, r release) *agent {
+func startPeer(t *testing.T) *agent {
 	const addr = "127.0.65.6"
 	peer := newAgent(t, t.TempDir(), "peer", object{"server": true, "bootstrap": true, "bind_addr": addr, "addresses": object{"grpc_tls": addr}})
 	proccluster.Must(t, peer.ReservePorts("grpc_tls"))
-	peer.start(r.Binary())
+	peer.start(previousBinary)
 	peer.waitReady()
 	return peer
 }
@@ -53,13 +53,10 @@ var featureReads = [][2]string{
 	{"/v1/health/service/@-ports", `{"Name":"admin","Port":87,`},
 }
 
-// verifyFeatures checks that the binary under test serves what writeFeatures wrote, and reports the features.
+// verifyFeatures checks that the binary under test serves what writeFeatures wrote.
 func (d dataset) verifyFeatures(server *agent) {
 	server.t.Helper()
 	for _, r := range featureReads {
 		server.waitFor(d.expand(r[0]), d.expand(r[1]))
-	}
-	for _, feature := range []string{"kv-history", "named-ports", "peering"} {
-		server.waitFor(upgradeStatus, `{"Name":"`+feature+`","Release":"0.2.0"}`)
 	}
 }

@@ -3,7 +3,6 @@
 package upgrade
 
 import (
-	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -28,7 +27,7 @@ type fixture struct {
 
 // fixtures returns a plain and an encrypted fixture of each release. The first two releases also cover BoltDB.
 func fixtures() []fixture {
-	all := []fixture{{proccluster.Released("0.1.0"), "boltdb", "boltdb", false}}
+	all := []fixture{{proccluster.Releases()[0], "boltdb", "boltdb", false}}
 	for _, r := range proccluster.Releases() {
 		encrypted := fixture{r, "encrypted", "wal", true}
 		if r.Version == "0.2.0" {
@@ -81,8 +80,11 @@ func TestReleasedDataDirectoriesOpen(t *testing.T) {
 			files, want := f.load(t)
 			server, client := f.agents(t, files.extract(t), "127.0.0.1")
 			server.start(proccluster.Binary())
+			if !f.release.AtLeast("0.7.0") { // the first leader finalizes such data
+				want = want.withoutFinalization()
+			}
 			f.verifyServer(server, want)
-			server.waitFor(upgradeStatus, fmt.Sprintf(`"Finalized":%t`, f.release.AtLeast("0.7.0")))
+			server.waitFor(upgradeStatus, finalized)
 
 			// The client has to sync its service again, with the token that it persisted.
 			server.must("PUT /v1/catalog/deregister", `{"Node": "client"}`)
@@ -115,12 +117,9 @@ func TestReleasedSnapshotRestores(t *testing.T) {
 			// A restore keeps the target cluster's ID, backup status and finalization.
 			delete(want, "cluster")
 			delete(want, "backup")
-			delete(want, "server-features")
-			delete(want, "finalized-releases")
-			delete(want, "required-releases")
 			want.markRestored()
-			f.verifyServer(server, want)
-			server.waitFor(upgradeStatus, `"Finalized":true`)
+			f.verifyServer(server, want.withoutFinalization())
+			server.waitFor(upgradeStatus, finalized)
 		})
 	}
 }

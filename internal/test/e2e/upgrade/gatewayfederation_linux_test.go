@@ -15,10 +15,8 @@ import (
 )
 
 const (
-	// beforeGatewayFederation is the last release that ignores the keys for WAN federation through mesh gateways.
-	beforeGatewayFederation = "0.9.0"
-	enableGateways          = "lictor operator gateway-federation enable"
-	gatewayStatus           = "/v1/operator/gateway-federation"
+	enableGateways = "lictor operator gateway-federation enable"
+	gatewayStatus  = "/v1/operator/gateway-federation"
 )
 
 // blackHole returns the port of a listener whose backlog is full, so that Linux drops the packets of new connections.
@@ -54,24 +52,22 @@ type leftoverFederation struct {
 
 func startLeftoverFederation(t *testing.T, retryJoin bool) *leftoverFederation {
 	f, dir, ca := &leftoverFederation{t: t, port: blackHole(t)}, t.TempDir(), newAuthority(t)
-	keys := object{"connect": object{"enabled": true, "enable_mesh_gateway_wan_federation": true}, "performance": object{"raft_multiplier": 2},
-		"gossip_wan": object{"probe_interval": "1s", "probe_timeout": "900ms"}}
+	timing := object{"performance": object{"raft_multiplier": 2}, "gossip_wan": object{"probe_interval": "1s", "probe_timeout": "900ms"}}
 	var lan []string
 	for i := range 3 {
-		s := newAgent(t, dir, fmt.Sprint("primary", i), ca.config("server", "dc1"), keys, object{"server": true, "bootstrap_expect": 3})
+		s := newAgent(t, dir, fmt.Sprint("primary", i), ca.config("server", "dc1"), timing, object{"server": true, "bootstrap_expect": 3})
 		f.primaries, lan = append(f.primaries, s), append(lan, s.Addr("serf_lan"))
 	}
 	for _, s := range f.primaries {
 		s.Set(object{"retry_join": lan})
 	}
 	f.secondary = newSecondary(dir, ca, f.primaries...)
-	f.secondary.Set(keys)
-	f.secondary.Set(object{"primary_gateways": []string{fmt.Sprint("127.0.0.1:", f.port)}})
+	f.secondary.Set(timing)
 	if !retryJoin {
 		delete(f.secondary.Settings, "retry_join_wan")
 	}
 	for _, s := range f.servers() {
-		s.start(binaryOf(beforeGatewayFederation))
+		s.start(previousBinary)
 	}
 	f.primaries[0].waitReady()
 	if !retryJoin {
@@ -80,6 +76,11 @@ func startLeftoverFederation(t *testing.T, retryJoin bool) *leftoverFederation {
 	}
 	f.secondary.waitReady()
 	f.registerGateways(`"consul-wan-federation": "1"`)
+	for _, s := range f.servers() { // a datacenter that is founded with the key would use the feature from the start
+		s.Set(object{"connect": object{"enabled": true, "enable_mesh_gateway_wan_federation": true}})
+	}
+	f.secondary.Set(object{"primary_gateways": []string{fmt.Sprint("127.0.0.1:", f.port)}})
+	f.roll(previousBinary, "with the keys, after a restart")
 	return f
 }
 
@@ -146,12 +147,6 @@ func (a *agent) prints(want string, args ...string) {
 
 // upgradeAndRollBack checks that an upgrade turns nothing on. It ends with the binary under test.
 func (f *leftoverFederation) upgradeAndRollBack() {
-	f.verify("before the upgrade")
-	check := f.primaries[0].CLI("operator", "upgrade", "check")
-	check.Path = proccluster.Binary()
-	if printed, _ := check.Run(); !strings.Contains(strings.Join(strings.Fields(printed), " "), enableGateways) {
-		f.t.Fatalf("upgrade check does not name the command:\n%s", printed)
-	}
 	f.roll(proccluster.Binary(), "after the upgrade")
 	proccluster.Eventually(f.t, "the leader names the command", proccluster.Contains(func() string {
 		return f.primaries[0].Log() + f.primaries[1].Log() + f.primaries[2].Log()
@@ -161,7 +156,7 @@ func (f *leftoverFederation) upgradeAndRollBack() {
 		s.waitFor(gatewayStatus, `"InEffect":false`)
 		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
 	}
-	f.roll(binaryOf(beforeGatewayFederation), "after the rollback")
+	f.roll(previousBinary, "after the rollback")
 	f.roll(proccluster.Binary(), "after the second upgrade")
 }
 
@@ -200,10 +195,6 @@ func TestLeftoverGatewayKeysWithJoinWAN(t *testing.T) {
 
 	for _, s := range f.servers() {
 		s.stop()
-	}
-	f.secondary.start(binaryOf(beforeGatewayFederation))
-	if code, err := f.secondary.Wait(proccluster.Timeout); err != nil || code == 0 || !strings.Contains(f.secondary.LatestLog(), "needs Lictor 0.10.0") {
-		t.Fatalf("the older release did not refuse the feature: code %d, %v", code, err)
 	}
 	for _, s := range f.servers() {
 		s.start(proccluster.Binary())

@@ -142,7 +142,6 @@ func (f gatewayFixture) waitForGateways(id string) {
 func (f gatewayFixture) verifyFederation() {
 	f.t.Helper()
 	for _, s := range f.servers() {
-		s.waitFor(upgradeStatus, `{"Name":"gateway-federation","Release":"0.10.0"}`)
 		s.waitFor(gatewayStatus, `"InEffect":true`)
 	}
 	f.primary.waitFor("/v1/catalog/nodes?dc=dc2", `"Node":"secondary"`)
@@ -163,32 +162,31 @@ func TestGenerateFixturesOfGatewayFederation(t *testing.T) {
 	if !*generate {
 		t.Skip("run by make upgrade-fixtures")
 	}
-	forEachRelease(t, firstWithGatewayFederation, func(t *testing.T, r release) {
-		dir := t.TempDir()
-		f := newGatewayFixture(t, r, dir, "127.0.65.5") // see fixture.generate
-		f.secondary.Set(object{"primary_gateways": []string{fmt.Sprint(f.gatewayHost(), ":", f.gatewayPort(f.primary))}})
-		f.start(r.Binary())
-		f.registerGateways(string(inSnapshot))
-		f.secondary.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")
-		for _, s := range f.servers() {
-			s.snapshot() // also takes a Raft snapshot
+	r := proccluster.Previous()
+	dir := t.TempDir()
+	f := newGatewayFixture(t, r, dir, "127.0.65.5") // see fixture.generate
+	f.secondary.Set(object{"primary_gateways": []string{fmt.Sprint(f.gatewayHost(), ":", f.gatewayPort(f.primary))}})
+	f.start(previousBinary)
+	f.registerGateways(string(inSnapshot))
+	f.secondary.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")
+	for _, s := range f.servers() {
+		s.snapshot() // also takes a Raft snapshot
+	}
+	f.registerGateways(string(inLog))
+	f.verifyFederation()
+	for _, s := range f.servers() {
+		if snapshot, last := s.raftIndexes(); snapshot == 0 || snapshot == last {
+			t.Fatalf("%s lacks a Raft snapshot or a log tail: snapshot at %d, log ends at %d", s.Name, snapshot, last)
 		}
-		f.registerGateways(string(inLog))
-		f.verifyFederation()
-		for _, s := range f.servers() {
-			if snapshot, last := s.raftIndexes(); snapshot == 0 || snapshot == last {
-				t.Fatalf("%s lacks a Raft snapshot or a log tail: snapshot at %d, log ends at %d", s.Name, snapshot, last)
-			}
-		}
-		f.kill()
-		files := readTree(t, dir)
+	}
+	f.kill()
+	files := readTree(t, dir)
 
-		f.start(r.Binary())
-		for _, s := range f.servers() {
-			files[s.Name+".snap"] = s.snapshot()
-		}
-		files.save(t, archivePath(r.Version, "gateways"))
-	})
+	f.start(previousBinary)
+	for _, s := range f.servers() {
+		files[s.Name+".snap"] = s.snapshot()
+	}
+	files.save(t, archivePath(r.Version, "gateways"))
 }
 
 // The secondary has no primary_gateways here, so only the stored federation states lead to the other datacenter.
@@ -206,7 +204,7 @@ func TestReleasedGatewayFederationOpens(t *testing.T) {
 
 		f.registerGateways("upgraded")
 		f.kill()
-		f.start(r.Binary())
+		f.start(previousBinary)
 		f.verifyFederation()
 		f.waitForGateways("upgraded")
 	})
@@ -221,6 +219,6 @@ func TestReleasedFederationStatesRestore(t *testing.T) {
 		server.must("PUT /v1/snapshot", string(files["primary.snap"]))
 		server.waitReady()
 		proccluster.Must(t, compare(server.tables(), tables{"federation-states": storedBy(t, files, "primary")["federation-states"]}))
-		server.waitFor(upgradeStatus, `{"Name":"gateway-federation","Release":"0.10.0"}`)
+		server.expectFeature("gateway-federation")
 	})
 }

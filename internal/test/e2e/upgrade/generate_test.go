@@ -26,13 +26,16 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-var generate = flag.Bool("generate", false, "record missing fixtures with the released binary")
+var generate = flag.Bool("generate", false, "record the fixtures of the last release")
 
 func TestGenerateFixtures(t *testing.T) {
 	if !*generate {
 		t.Skip("run by make upgrade-fixtures")
 	}
 	for _, f := range fixtures() {
+		if f.release != proccluster.Previous() {
+			continue
+		}
 		t.Run(f.String(), func(t *testing.T) {
 			t.Parallel()
 			f.generate(t)
@@ -44,20 +47,15 @@ func (f fixture) generate(t *testing.T) {
 	dir := t.TempDir()
 	// Agents rejoin the addresses in their data directories, so use one that no other test listens on.
 	server, client := f.agents(t, dir, "127.0.65.5")
-	var peer *agent
-	if f.release.AtLeast("0.2.0") {
-		peer = startPeer(t, f.release)
-	}
+	peer := startPeer(t)
 	f.writeRaftSnapshot(server, peer)
-	server.start(f.release.Binary())
+	server.start(previousBinary)
 	server.waitReady()
 	f.writeServerData(server, peer, inLog)
-	if f.release.AtLeast("0.4.0") {
-		// A new leader records the retired CA root with the current time. Let that happen before the files are saved.
-		server.Kill()
-		server.start(f.release.Binary())
-		server.waitReady()
-	}
+	// A new leader records the retired CA root with the current time. Let that happen before the files are saved.
+	server.Kill()
+	server.start(previousBinary)
+	server.waitReady()
 	f.writeClientData(server, client)
 	if snapshot, last := server.raftIndexes(); last-snapshot < len(datasetWrites) {
 		t.Fatalf("the log tail is missing: snapshot at %d, log ends at %d", snapshot, last)
@@ -66,7 +64,7 @@ func (f fixture) generate(t *testing.T) {
 	server.Kill()
 	files := readTree(t, dir)
 
-	server.start(f.release.Binary())
+	server.start(previousBinary)
 	inLog.verify(server)
 	files["state.snap"] = server.snapshot()
 	proccluster.Must(t, decodeSnapshot(t, files["state.snap"]).complete(f.release))
@@ -96,17 +94,13 @@ func (f fixture) writeRaftSnapshot(server, peer *agent) {
 		// The backup table records this path, so it must not name a directory of the generating machine.
 		"snapshot_agent": object{"local_storage": object{"path": "/proc/self/cwd"}, "snapshot": object{"service": ""}},
 	})
-	server.start(f.release.Binary())
+	server.start(previousBinary)
 	server.waitReady()
 	server.waitFor("/v1/connect/ca/roots", "BEGIN CERTIFICATE")
 	addReapedTombstone(server)
 	f.writeServerData(server, peer, inSnapshot)
-	if f.release.AtLeast("0.3.0") {
-		extendHolds(server)
-	}
-	if f.release.AtLeast("0.7.0") {
-		defer f.startSource(server).stop()
-	}
+	extendHolds(server)
+	defer f.startSource(server).stop()
 	proccluster.Eventually(server.t, "every table has rows", func() error { return server.tables().complete(f.release) })
 	_, last := server.raftIndexes()
 	proccluster.Eventually(server.t, "a Raft snapshot is taken", func() error {
@@ -124,7 +118,7 @@ func (f fixture) startSource(server *agent) *agent {
 		"server": true, "bootstrap": true, "datacenter": "dc2", "bind_addr": server.Settings["bind_addr"],
 		"retry_join_wan": []string{server.Addr("serf_wan")}, "acl": object{"enabled": false},
 	})
-	source.start(f.release.Binary())
+	source.start(previousBinary)
 	source.waitReady()
 	return source
 }
@@ -174,18 +168,10 @@ func editState(server *agent, edit func(state []byte) []byte) {
 // It also uses the server features of the release.
 func (f fixture) writeServerData(server, peer *agent, d dataset) {
 	d.write(server)
-	if f.release.AtLeast("0.2.0") {
-		d.writeFeatures(server, peer)
-	}
-	if f.release.AtLeast("0.3.0") {
-		d.writeFeaturesOf030(server)
-	}
-	if f.release.AtLeast("0.4.0") {
-		d.writeFeaturesOf040(server)
-	}
-	if f.release.AtLeast("0.9.0") {
-		d.writeFeaturesOf090(server, peer)
-	}
+	d.writeFeatures(server, peer)
+	d.writeFeaturesOf030(server)
+	d.writeFeaturesOf040(server)
+	d.writeFeaturesOf090(server, peer)
 	rotateCA(server)
 	for _, w := range [][2]string{
 		{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "@/a//b", "Value": "eA=="}}]`},
@@ -219,7 +205,7 @@ func rotateCA(server *agent) {
 }
 
 func (f fixture) writeClientData(server, client *agent) {
-	client.start(f.release.Binary())
+	client.start(previousBinary)
 	client.waitReady()
 	client.must("PUT /v1/agent/token/agent", `{"Token": "`+rootToken+`"}`)
 	client.must("PUT /v1/agent/token/default", inSnapshot.expand(`{"Token": "$TOKEN"}`))

@@ -87,7 +87,7 @@ func TestFixtureOfEnrolledClusterOpens(t *testing.T) {
 	f := openHostFixture(t, "0.6.0", "enrolled", enrolledSubnet)
 	server, client := f.host("server", 1), f.host("client", 2)
 	f.start(server, client)
-	server.finalize()
+	server.waitFor(upgradeStatus, finalized)
 	f.verifyState([]string{"server", "client"}, server)
 	for _, d := range []dataset{inSnapshot, inLog} {
 		d.verify(client)
@@ -125,7 +125,7 @@ func TestFixtureOfClusterDirectoryOpens(t *testing.T) {
 	f := openHostFixture(t, "0.5.0", "directory", directorySubnet)
 	server, client := f.host("server-1", 1), f.host("client-1", 2)
 	f.start(server, client)
-	server.finalize()
+	server.waitFor(upgradeStatus, finalized)
 	f.verifyState([]string{server.Name, client.Name}, server)
 
 	if printed := f.administer("init", "tokens"); !strings.Contains(printed, "All tokens exist") {

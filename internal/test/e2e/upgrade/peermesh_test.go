@@ -3,15 +3,10 @@
 package upgrade
 
 import (
-	"encoding/json"
-	"strings"
 	"testing"
 
 	"lictor/internal/test/kit/proccluster"
 )
-
-// beforePeerMesh is the last release without mesh traffic between peers.
-const beforePeerMesh = "0.8.0"
 
 // startExporter starts a single server that has a mesh gateway, and exports the mesh service "web" to its peer "far".
 func startExporter(t *testing.T, name, binary string) *agent {
@@ -37,95 +32,30 @@ func (a *agent) export(services ...string) {
 	proccluster.Must(a.t, a.Call("PUT", "/v1/config", object{"Kind": "exported-services", "Name": "default", "Services": list}, nil))
 }
 
-// peerServers peers two clusters and waits for discovery in both directions. Only withMesh turns mesh traffic on.
-func peerServers(acceptor, dialer, withMesh *agent) {
-	acceptor.t.Helper()
-	mesh := map[*agent]string{withMesh: `, "Mesh": true`}
-	var token struct{ PeeringToken string }
-	proccluster.Must(acceptor.t, json.Unmarshal([]byte(acceptor.must("POST /v1/peering/token", `{"PeerName": "far"`+mesh[acceptor]+`}`)), &token))
-	dialer.must("POST /v1/peering/establish", `{"PeerName": "far", "PeeringToken": "`+token.PeeringToken+`"`+mesh[dialer]+`}`)
-	acceptor.waitFor("/v1/health/service/web?peer=far", "192.0.2.1")
-	dialer.waitFor("/v1/health/service/web?peer=far", "192.0.2.1")
-}
-
-func TestOlderPeerKeepsDiscoveryBesidePeerMesh(t *testing.T) {
+// Each release dials the other. Discovery and the peer's mesh must survive an upgrade of one side and a rollback of the other.
+func TestReleasePeersWithBuild(t *testing.T) {
 	t.Parallel()
-	for _, role := range []string{"acceptor", "dialer"} {
+	for role, binaries := range map[string][2]string{
+		"acceptor": {previousBinary, proccluster.Binary()},
+		"dialer":   {proccluster.Binary(), previousBinary},
+	} {
 		t.Run(role, func(t *testing.T) {
 			t.Parallel()
-			old, current := startExporter(t, "old", binaryOf(beforePeerMesh)), startExporter(t, "current", proccluster.Binary())
-			if role == "acceptor" {
-				peerServers(old, current, current)
-			} else {
-				peerServers(current, old, current)
+			acceptor, dialer := startExporter(t, "acceptor", binaries[0]), startExporter(t, "dialer", binaries[1])
+			var token struct{ PeeringToken string }
+			proccluster.Must(t, acceptor.Call("POST", "/v1/peering/token", object{"PeerName": "far", "Mesh": true}, &token))
+			dialer.must("POST /v1/peering/establish", `{"PeerName": "far", "Mesh": true, "PeeringToken": "`+token.PeeringToken+`"}`)
+			for _, a := range []*agent{acceptor, dialer} {
+				a.waitFor("/v1/health/connect/web?peer=far", "PeerMeta")
 			}
-			for from, to := range map[*agent]*agent{old: current, current: old} {
+
+			acceptor.restart(binaries[1])
+			dialer.restart(binaries[0])
+			for from, to := range map[*agent]*agent{acceptor: dialer, dialer: acceptor} {
 				from.export("web", "db")
 				to.waitFor("/v1/health/service/db?peer=far", "192.0.2.1")
-				if got := to.must("GET /v1/health/connect/web?peer=far", "") + to.must("GET /v1/peering/far", ""); strings.Contains(got, "PeerMe") {
-					t.Errorf("%s has its peer's mesh: %s", to.Name, got)
-				}
-				if strings.Contains(to.Log(), "peering stream closed") {
-					t.Errorf("%s lost its stream", to.Name)
-				}
+				to.waitFor("/v1/health/connect/web?peer=far", "PeerMeta")
 			}
 		})
 	}
-}
-
-func TestOnlyPeerMeshEndsRollback(t *testing.T) {
-	t.Parallel()
-	a, far := startExporter(t, "server", binaryOf(beforePeerMesh)), startExporter(t, "far", proccluster.Binary())
-	a.restart(proccluster.Binary())
-	peerServers(far, a, far) // the peer sends its mesh
-	a.snapshot()
-	a.must("PUT /v1/catalog/register", `{"Node": "n", "Address": "192.0.2.1", "Service": {"Service": "copy", "Connect": {"PeerMeta": {"Protocol": "tcp"}}}}`)
-	a.restart(binaryOf(beforePeerMesh))
-	a.waitFor("/v1/catalog/service/copy", "192.0.2.1")
-	far.export("web", "db")
-	a.waitFor("/v1/health/service/db?peer=far", "192.0.2.1")
-
-	a.restart(proccluster.Binary())
-	peerServers(far, a, a)
-	a.waitFor("/v1/health/connect/web?peer=far", "PeerMeta")
-	for _, inSnapshot := range []bool{false, true} {
-		if inSnapshot {
-			a.snapshot()
-		}
-		a.stop()
-		a.start(binaryOf(beforePeerMesh))
-		if code, err := a.Wait(proccluster.Timeout); err != nil || code == 0 || !strings.Contains(a.LatestLog(), "needs Lictor 0.9.0") {
-			t.Fatalf("in a snapshot: %t: the older release did not refuse the feature: code %d, %v", inSnapshot, code, err)
-		}
-		a.start(proccluster.Binary())
-		a.waitFor("/v1/health/connect/web?peer=far&consistent", "PeerMeta")
-	}
-}
-
-func TestPeerMeshNeedsEveryServer(t *testing.T) {
-	t.Parallel()
-	leader := startExporter(t, "leader", binaryOf(beforePeerMesh))
-	join := object{"retry_join": []string{leader.Addr("serf_lan")}}
-	client := newAgent(t, t.TempDir(), "client", join)
-	client.start(proccluster.Binary())
-	client.waitReady()
-	refused := func(a *agent, want string) {
-		t.Helper()
-		if _, err := a.try(rootToken, "POST /v1/peering/token", `{"PeerName": "far", "Mesh": true}`); err == nil || !strings.Contains(err.Error(), want) {
-			t.Fatalf("want %q, got %v", want, err)
-		}
-		if got := a.must("GET /v1/peerings", ""); got != "[]" {
-			t.Fatalf("a refused request has stored %s", got)
-		}
-	}
-	refused(client, "needs servers of release 0.9.0")
-
-	leader.Set(object{"autopilot": object{"server_stabilization_time": "1h"}})
-	leader.restart(proccluster.Binary())
-	old := newAgent(t, t.TempDir(), "old", join, object{"server": true})
-	old.start(binaryOf(beforePeerMesh))
-	leader.waitFor("/v1/operator/raft/configuration", `"old"`)
-	refused(leader, "does not support peer-mesh")
-	leader.must("POST /v1/peering/token", `{"PeerName": "far"}`)
-	old.waitFor("/v1/peering/far?stale", "PENDING")
 }

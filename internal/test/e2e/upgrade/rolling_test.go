@@ -8,100 +8,24 @@ import (
 	"strings"
 	"testing"
 
-	versions "lictor/internal/foundation/release"
 	"lictor/internal/test/kit/proccluster"
 )
 
 func TestReleaseRollingUpgrade(t *testing.T) {
-	forEachRelease(t, "0.1.0", func(t *testing.T, from release) {
-		c := startReleasedCluster(t, from)
-		switch from.Version {
-		case "0.1.0":
-			c.upgradeAll()
-			c.finalize()
-		case "0.2.0":
-			c.upgradeAndRollBackTo020()
-		case "0.3.0":
-			c.upgradeAndRollBackTo030()
-		default:
-			c.upgradeAndRollBack()
-		}
-	})
-}
-
-func (c *cluster) upgradeAndRollBackTo020() {
-	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
-	c.upgradeAll()
-	for _, s := range []*agent{c.servers[0], c.secondary} {
-		s.expectSessionCheck(false)
-		s.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.2.0"`)
-		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
-	}
-
-	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2]} {
-		c.restart(a, c.from.Binary())
-	}
-	setLeader(c.servers[2])
-	c.verify("rollback: old leader, new followers")
-	c.servers[0].expectFinalizeToFail()
-	for _, a := range []*agent{c.servers[1], c.servers[0], c.clients[1]} {
-		c.restart(a, c.from.Binary())
-	}
-	c.verify("all agents rolled back")
-
-	for _, s := range append(slices.Clone(c.servers), c.secondary) {
-		c.upgrade(s)
-	}
-	c.finalize()
-}
-
-func (c *cluster) upgradeAndRollBackTo030() {
-	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
-	const before, during dataset = "before", "during"
-	before.writeFeaturesOf030(c.servers[0])
-	c.upgradeAll()
-	during.writeFeaturesOf030(c.servers[0]) // the features of the finalized release work meanwhile
-	for _, s := range []*agent{c.servers[0], c.secondary} {
-		s.expectSessionCheck(true)
-		s.waitFor(upgradeStatus, `"Finalized":false,"OldestRelease":"0.3.0"`)
-		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
-	}
-
-	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2]} {
-		c.restart(a, c.from.Binary())
-	}
-	setLeader(c.servers[2])
-	c.verify("rollback: old leader, new followers")
-	c.servers[2].waitFor(upgradeStatus, `"Status":"alive","Release":"`+versions.Current+`"`)
-	if body := c.servers[0].must(finalizeUpgrade, ""); !strings.Contains(body, `"OldestRelease":"0.3.0"`) {
-		c.t.Fatalf("the old leader finalized more than its own release: %s", body)
-	}
-	for _, a := range []*agent{c.servers[1], c.servers[0], c.clients[1]} {
-		c.restart(a, c.from.Binary())
-	}
-	c.verify("all agents rolled back")
-	during.verifyFeaturesOf030(c.servers[0])
-
-	for _, s := range append(slices.Clone(c.servers), c.secondary) {
-		c.upgrade(s)
-	}
-	c.finalize()
-	before.verifyFeaturesOf030(c.servers[0])
-}
-
-func (c *cluster) upgradeAndRollBack() {
+	t.Parallel()
+	c := startReleasedCluster(t)
 	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
 	c.upgradeAll()
 	const during dataset = "during"
 	during.writeFeaturesOf030(c.servers[0])
 	during.writeFeaturesOf040(c.servers[0])
 	for _, s := range []*agent{c.servers[0], c.secondary} {
-		s.waitFor(upgradeStatus, upgradedStatus(c.from))
+		s.waitFor(upgradeStatus, finalized+`,"OldestRelease":"`+proccluster.Previous().Version+`"`)
 		s.snapshot() // the rollback opens a Raft snapshot of the new binary on these servers, and only its log on the others
 	}
 
 	for _, a := range []*agent{c.clients[0], c.secondary, c.servers[2], c.servers[1], c.servers[0], c.clients[1]} {
-		c.restart(a, c.from.Binary())
+		c.restart(a, previousBinary)
 	}
 	c.verify("all agents rolled back")
 	during.verifyFeaturesOf030(c.servers[0])
@@ -116,14 +40,10 @@ func (c *cluster) upgradeAll() {
 	c.verify("new client, old servers")
 	c.upgrade(c.servers[0])
 	c.verify("new follower, old leader")
-	c.servers[0].waitFor(upgradeStatus, fmt.Sprintf(`"Status":"alive","Release":%q`, c.from.Version))
+	c.servers[0].waitFor(upgradeStatus, fmt.Sprintf(`"Status":"alive","Release":%q`, proccluster.Previous().Version))
 	setLeader(c.servers[0])
 	c.verify("new leader, old followers")
-	if c.from.AtLeast("0.7.0") {
-		c.servers[0].finalize() // must not end the rollback
-	} else {
-		c.servers[0].expectFinalizeToFail()
-	}
+	c.servers[0].run("operator", "upgrade", "finalize") // must not end the rollback
 	c.upgrade(c.servers[1])
 	c.verify("new leader, one old follower")
 	setLeader(c.servers[2])
@@ -133,18 +53,6 @@ func (c *cluster) upgradeAll() {
 	c.upgrade(c.clients[1])
 	c.upgrade(c.secondary)
 	c.verify("all agents upgraded")
-}
-
-// finalize finalizes both datacenters, and checks that no acknowledged write was lost.
-func (c *cluster) finalize() {
-	for _, s := range []*agent{c.servers[0], c.secondary} {
-		s.finalize()
-		s.expectSessionCheck(true)
-	}
-	c.secondary.restart(proccluster.Binary()) // ends the backoff of the CA sync
-	c.secondary.waitFor(caRoots, c.servers[0].trustDomain())
-	c.verify("finalized")
-	c.verifyWrites()
 }
 
 // verifyWrites stops the workloads, and checks that no acknowledged write was lost.
@@ -168,7 +76,6 @@ func (c *cluster) verifyWrites() {
 // A cluster is a federation with TLS: three servers and two clients in dc1, and one server in dc2.
 type cluster struct {
 	t                *testing.T
-	from             release
 	servers, clients []*agent
 	secondary        *agent
 	workloads        []*workload // of dc1
@@ -179,8 +86,8 @@ type cluster struct {
 
 var clusterNodes = []string{"s1", "s2", "s3", "c1", "c2"}
 
-func startReleasedCluster(t *testing.T, from release) *cluster {
-	c := &cluster{t: t, from: from, datasets: []dataset{load}}
+func startReleasedCluster(t *testing.T) *cluster {
+	c := &cluster{t: t, datasets: []dataset{load}}
 	dir, authority := t.TempDir(), newAuthority(t)
 	var join []string
 	for _, name := range clusterNodes[:3] {
@@ -188,9 +95,7 @@ func startReleasedCluster(t *testing.T, from release) *cluster {
 			"server": true, "bootstrap_expect": 3, "raft_logstore": object{"wal": object{"segment_size_mb": 1}},
 			"autopilot": object{"server_stabilization_time": "1s", "last_contact_threshold": "5s"},
 		})
-		if from.AtLeast("0.3.0") {
-			s.Set(configOf030)
-		}
+		s.Set(configOf030)
 		c.servers, join = append(c.servers, s), append(join, s.Addr("serf_lan"))
 	}
 	for _, name := range clusterNodes[3:] {
@@ -199,14 +104,14 @@ func startReleasedCluster(t *testing.T, from release) *cluster {
 	agents := slices.Concat(c.servers, c.clients)
 	for _, a := range agents {
 		a.Settings["retry_join"] = join
-		a.start(from.Binary())
+		a.start(previousBinary)
 	}
 	for _, a := range agents {
 		a.waitReady()
 	}
 	load.write(c.servers[0])
 	c.secondary = newSecondary(dir, authority, c.servers...)
-	c.secondary.start(from.Binary())
+	c.secondary.start(previousBinary)
 	c.secondary.waitReady()
 	c.secondaryLoad = startWorkload(c.secondary)
 	for _, a := range agents {

@@ -79,6 +79,15 @@ func (a *agent) snapshot() []byte {
 	return []byte(r.Body)
 }
 
+// expectFeature checks that the server has the row that turns a feature on.
+func (a *agent) expectFeature(name string) {
+	a.t.Helper()
+	rows := a.tables()["server-features"]
+	if !slices.ContainsFunc(rows, func(row object) bool { return row["Name"] == name }) {
+		a.t.Errorf("%s lacks the feature %s in %v", a.Name, name, rows)
+	}
+}
+
 // complete checks that every table of the release has a row.
 func (all tables) complete(r release) error {
 	names := releasedTables

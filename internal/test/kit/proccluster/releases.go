@@ -2,7 +2,6 @@ package proccluster
 
 import (
 	_ "embed"
-	"slices"
 	"strings"
 
 	"lictor/internal/foundation/release"
@@ -25,21 +24,14 @@ func Releases() []Release {
 	return all
 }
 
-// ReleasesFrom returns the release with the given version and all later ones, oldest first. It panics if the version is not listed.
-func ReleasesFrom(version string) []Release {
+// Previous returns the last release. It is the only one that tests run: the data of earlier ones comes from fixtures.
+func Previous() Release {
 	all := Releases()
-	i := slices.IndexFunc(all, func(r Release) bool { return r.Version == version })
-	if i < 0 {
-		panic("releases.txt does not list " + version)
-	}
-	return all[i:]
+	return all[len(all)-1]
 }
 
-// Released returns the release with the given version. It panics if the version is not listed.
-func Released(version string) Release { return ReleasesFrom(version)[0] }
-
-// Binary returns the absolute path at which the Makefile builds the release.
-func (r Release) Binary() string { return Bin("lictor-" + r.Commit) }
+// PreviousBinary returns the absolute path at which the Makefile builds the previous release.
+func PreviousBinary() string { return Bin("lictor-" + Previous().Commit) }
 
 // AtLeast reports whether r is the given version or a later one.
 func (r Release) AtLeast(version string) bool { return release.AtLeast(r.Version, version) }

@@ -151,7 +151,7 @@ func TestChangesEndResults(t *testing.T) {
 
 func TestResultOfAnotherStateIsNotValid(t *testing.T) {
 	p := newProject(t)
-	for _, variable := range []string{"RUN=TestOne", "COMPAT=0.8.0", "SEEDS=1", "LICTOR=/usr/bin/lictor"} {
+	for _, variable := range []string{"RUN=TestOne", "SEEDS=1", "LICTOR=/usr/bin/lictor"} {
 		p.shell(0, variable+" .ci/run full a")
 		p.run("--resume a", 0, "first a")
 	}
