@@ -11,3 +11,16 @@ func TestTokenLosesItsLineEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAClearNoSelectsPlaintext(t *testing.T) {
+	for _, value := range []string{"", "0", "false", "False", "false\r", "no", "N", "OFF"} {
+		if wantsTLS(value) {
+			t.Errorf("%q selects TLS", value)
+		}
+	}
+	for _, value := range []string{"1", "true", "true\r", "yes", "on", `"true"`, "ture"} {
+		if !wantsTLS(value) {
+			t.Errorf("%q selects plaintext", value)
+		}
+	}
+}
