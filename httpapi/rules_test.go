@@ -22,3 +22,21 @@ func TestRateLimitLogsTheSource(t *testing.T) {
 		}
 	})
 }
+
+func TestBlockedKeysAreBlockedOnEveryRoute(t *testing.T) {
+	blocks := func(blocked, path string) bool {
+		return newRuleSet(Rules{BlockEndpoints: []string{blocked}}).checkAccess(httptest.NewRequest(get, path, nil)) != nil
+	}
+	for _, rt := range routeTable(nil) {
+		servesKeys := strings.HasPrefix(rt.path, "/v1/kv")
+		if got := blocks("/v1/kv/", rt.path); got != servesKeys {
+			t.Errorf("/v1/kv/ blocks %s: %t", rt.path, got)
+		}
+		if !servesKeys || !strings.HasSuffix(rt.path, "/") {
+			continue
+		}
+		if !blocks("/v1/kv/secret/", rt.path+"secret/a") || blocks("/v1/kv/secret/", rt.path+"public/a") {
+			t.Errorf("/v1/kv/secret/ must block only that prefix of %s", rt.path)
+		}
+	}
+}
