@@ -16,7 +16,7 @@ var (
 	expectNodeParam   = spec.String("expect-node", "Return 409 unless the agent has this node name, so that a load balancer cannot drain the wrong node.")
 	healthFormatParam = spec.String("format", "`text` returns only the status, as does `Accept: text/plain`.")
 	outputParam       = spec.String("note", "The check's output.")
-	wanParam          = spec.String("wan", "Use the WAN pool if this has any value, such as `1`.")
+	wanParam          = spec.String("wan", "With `true` or `1`, use the WAN pool.")
 )
 
 // healthStatuses returns the other responses of /v1/agent/health/service. See healthStatusCodes.

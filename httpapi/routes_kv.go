@@ -76,7 +76,7 @@ func kvRoutes(s *Server) []route {
 			Permission: "`key:write`. With `recurse`, on every key under the prefix.",
 			Features:   spec.Datacenter,
 			Params: []spec.Param{
-				spec.Flag("recurse", "Delete every key that starts with the path. The value `false` turns it off."),
+				spec.Flag("recurse", "Delete every key that starts with the path."),
 				spec.Int("cas", "Delete only if this is the key's `ModifyIndex`. Excludes `recurse`."),
 				noteParam,
 			},
@@ -161,7 +161,7 @@ func kvRoutes(s *Server) []route {
 			Summary:    "Purge the history of a key.",
 			Permission: "`key:write`. With `recurse`, on every key under the prefix.",
 			Features:   spec.Datacenter,
-			Params:     []spec.Param{spec.Flag("recurse", "Purge every key that starts with the path. The value `false` turns it off.")},
+			Params:     []spec.Param{spec.Flag("recurse", "Purge every key that starts with the path.")},
 			Response:   true,
 		})),
 		on("/v1/kv-history/plan/", bind(get, revisions.plan, spec.Operation{

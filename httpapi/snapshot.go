@@ -75,7 +75,7 @@ func (h snapshotHandler) restore(w http.ResponseWriter, r *http.Request) (any, e
 }
 
 func (h snapshotHandler) restoreBody(r *http.Request, report io.Writer) error {
-	query := r.URL.Query()
+	query := parameters(r)
 	if !query.Has("initial") {
 		return h.Snapshots.Restore(r.Context(), rpcHeader(r), streamedBody(r), report)
 	}

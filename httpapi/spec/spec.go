@@ -68,7 +68,7 @@ type Param struct {
 	IsRepeated bool
 }
 
-// Flag returns a parameter that needs no value.
+// Flag returns a parameter that needs no value. List its name in isFlag of package httpapi, so that a false value turns it off.
 func Flag(name, text string) Param { return Param{Name: name, Type: "flag", Text: text} }
 
 // String returns a parameter whose value is text.

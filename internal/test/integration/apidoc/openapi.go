@@ -171,7 +171,7 @@ func queryParameter(p spec.Param) object {
 	out := object{"name": p.Name, "in": "query", "description": p.Text}
 	value := &schema{kind: p.Type}
 	if p.Type == "flag" {
-		// Most flags count as set whatever their value, so a generated client must not send "false".
+		// Some flags of KV reads count as set whatever their value, so a generated client must not send "false".
 		out["allowEmptyValue"], out["schema"] = true, object{"type": "string", "enum": []string{"", "true"}}
 		return out
 	}
