@@ -73,36 +73,49 @@ func TestRedirectToCanonicalPath(t *testing.T) {
 }
 
 func TestRecursiveDeleteWithEmptyLastSegment(t *testing.T) {
-	metrics, err := telemetry.New(telemetry.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := New(Config{Log: slog.New(slog.DiscardHandler)})
 	for request, want := range map[string]int{
-		"DELETE /v1/kv/app//?recurse&token=secret":      301,
-		"DELETE /v1/kv/app///?recurse=":                 301,
-		"DELETE /v1/kv//?recurse":                       301,
-		"DELETE //v1/kv/app//?recurse":                  301,
-		"DELETE /v1/kv-history/revisions/app//?recurse": 301,
-		"DELETE /v1/kv/app//":                           307,
-		"DELETE /v1/kv/app//a/?recurse":                 307,
-		"DELETE /v1/kv//app%2F%2F?recurse":              307,
-		"DELETE /v1/kv?recurse":                         307,
-		"DELETE /v1/query/a//?recurse":                  307,
-		"GET /v1/kv/app//?recurse":                      307,
-		"PUT /v1/kv/app//?recurse":                      307,
+		"DELETE /v1/kv/app///?recurse=":     400,
+		"DELETE /v1/kv//?recurse":           400,
+		"DELETE //v1/kv/app//?recurse":      400,
+		"DELETE /v1/kv/app/./?recurse":      400,
+		"DELETE /v1/kv/app/x/..?recurse":    400,
+		"DELETE /v1/kv/app//?recurse=false": 307,
+		"DELETE /v1/kv/app//":               307,
+		"DELETE /v1/kv/app//a/?recurse":     307,
+		"DELETE /v1/kv//app%2F%2F?recurse":  307,
+		"DELETE /v1/kv?recurse":             307,
+		"DELETE /v1/query/a//?recurse":      307,
+		"GET /v1/kv/app//?recurse":          307,
+		"PUT /v1/kv/app//?recurse":          307,
 	} {
-		var log strings.Builder
-		s := New(Config{Metrics: metrics, Log: slog.New(slog.NewTextHandler(&log, nil))})
 		method, target, _ := strings.Cut(request, " ")
-		for range 2 {
+		w := httptest.NewRecorder()
+		s.ServeHTTP(w, httptest.NewRequest(method, target, nil))
+		if w.Code != want {
+			t.Errorf("%s: status %d, want %d", request, w.Code, want)
+		}
+	}
+}
+
+func TestNoRouteChangesTheParentOfAPrefix(t *testing.T) {
+	s := New(Config{Log: slog.New(slog.DiscardHandler)})
+	checked := 0
+	for _, rt := range routeTable(nil) {
+		for _, b := range rt.bindings {
+			takesPrefix := declaredParameters(b.operations)["recurse"] || b.operations[0].Path == "{prefix}"
+			if b.method == get || !takesPrefix {
+				continue
+			}
+			checked++
 			w := httptest.NewRecorder()
-			s.ServeHTTP(w, httptest.NewRequest(method, target, nil))
-			if w.Code != want {
-				t.Errorf("%s: status %d, want %d", request, w.Code, want)
+			s.ServeHTTP(w, httptest.NewRequest(b.method, rt.path+"app//?recurse", nil))
+			if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "parent folder") {
+				t.Errorf("%s %s: %d %s", b.method, rt.path, w.Code, w.Body)
 			}
 		}
-		if got := log.String(); (strings.Count(got, "level=WARN") == 1) != (want == 301) || strings.Contains(got, "secret") {
-			t.Errorf("%s: logged %q", request, got)
-		}
+	}
+	if checked == 0 {
+		t.Error("no route takes a prefix")
 	}
 }

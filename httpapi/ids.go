@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 
+	"lictor/internal/foundation/keypath"
 	"lictor/internal/rpc"
 )
 
@@ -44,6 +45,11 @@ func (s *Server) literalIDHandlers(routes []route) map[string]http.Handler {
 
 // serveNonCanonical serves a request whose path has a redirectTarget.
 func (s *Server) serveNonCanonical(w http.ResponseWriter, r *http.Request) {
+	if path := r.URL.EscapedPath(); keypath.Widens(path) && changesPrefix(r, s.redirectTarget(path)) {
+		s.setConfiguredHeaders(w.Header())
+		s.fail(w, r, badRequest("The prefix would select its parent folder: check for an empty variable or an extra slash"))
+		return
+	}
 	for prefix, h := range s.literalIDs {
 		if r.Method == http.MethodPut && strings.HasPrefix(r.URL.EscapedPath(), prefix) {
 			h.ServeHTTP(w, r)
@@ -51,4 +57,12 @@ func (s *Server) serveNonCanonical(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	s.redirect(w, r)
+}
+
+// changesPrefix reports whether a request to a canonical path changes all keys under a prefix, or their history.
+func changesPrefix(r *http.Request, path string) bool {
+	if strings.HasPrefix(path, "/v1/kv-history/settings/") {
+		return !isRead(r)
+	}
+	return r.Method == http.MethodDelete && strings.HasPrefix(path, "/v1/kv") && deletesTree(parameters(r))
 }

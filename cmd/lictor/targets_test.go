@@ -27,7 +27,6 @@ var exampleArguments = map[string]string{
 	"cluster adopt":     "-yes -ca=token -key=token",
 	"config write":      "entry.hcl",
 	"join":              "127.0.0.1:1",
-	"maint":             "-enable -node=n1",
 	"services register": "-name=web",
 	"snapshot restore":  "backup.snap",
 	"watch":             "-type=event",
@@ -130,8 +129,8 @@ func TestEveryCommandActsInItsDatacenterOrIsRefused(t *testing.T) {
 			t.Errorf("%s: exit %d: %s", command.Name, code, out)
 		}
 	}
-	for _, line := range []string{"rtt -datacenter=nowhere n1", "watch -datacenter=nowhere -type=agent_service -service-id=web",
-		"watch -datacenter=nowhere -type=connect_leaf -service=web"} {
+	for _, line := range []string{"maint -datacenter=nowhere", "rtt -datacenter=nowhere n1",
+		"watch -datacenter=nowhere -type=agent_service -service-id=web", "watch -datacenter=nowhere -type=connect_leaf -service=web"} {
 		if code, out := a.run(line); code == 0 || !strings.Contains(out, agentOnlyText) {
 			t.Errorf("%s: exit %d: %s", line, code, out)
 		}
@@ -165,6 +164,23 @@ func TestNoCommandWritesIfItWouldIgnoreAFlag(t *testing.T) {
 		_, out := a.run(command.Name, slices.Concat(command.args, []string{"stray", "-datacenter=nowhere"})...)
 		if a.writes.Load() > 0 && command.Name != "acl templated-policy preview" { // it reads with POST
 			t.Errorf("%s sent a write: %s", command.Name, out)
+		}
+	}
+}
+
+func TestNoCommandChangesTheParentOfAPrefix(t *testing.T) {
+	changes := map[string]string{"kv purge": "-recurse", "kv rollback": "-recurse -to=1 -yes", "kv history-config enable": "", "kv history-config disable": ""}
+	a := newTargetAgent(t)
+	for _, row := range commands() {
+		flags, listed := changes[row.Name]
+		if !row.Confirms || !strings.Contains(row.Args, "PREFIX") || row.Name == "lock" || row.Name == "kv delete" { // see TestDoubledSlashes
+			continue
+		}
+		for _, prefix := range []string{"app//", "//", "app/./", "app/x/.."} {
+			code, out := a.run(row.Name+" "+flags, prefix)
+			if !listed || code == 0 || a.writes.Load() > 0 || !strings.Contains(out, "parent folder") {
+				t.Errorf("%s %s: exit %d: %s", row.Name, prefix, code, out)
+			}
 		}
 	}
 }

@@ -14,3 +14,9 @@ func Clean(key string) string {
 	}
 	return clean
 }
+
+// Widens reports whether cleaning a prefix selects a parent folder, as with "app/$UNSET/" or "app/x/..".
+func Widens(prefix string) bool {
+	p := "/" + strings.TrimSuffix(prefix, "/") + "/"
+	return prefix != "" && (strings.HasSuffix(p, "//") || strings.HasSuffix(p, "/./") || strings.Contains(p, "/../"))
+}

@@ -232,6 +232,9 @@ func NewRollback(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		case tree.recurse && expected != cli.Optional[uint64]{}:
 			return cli.Failf("Error! -modify-index does not apply to -recurse, which uses check-and-set for every key")
 		case tree.recurse:
+			if err := refuseParent(args); err != nil {
+				return err
+			}
 			return tree.run(ctx, &restorer{console: c, client: cl, note: *note}, args)
 		case tree != treeRollback{}:
 			return cli.Failf("Error! -to, -from-snapshot, -include-live, -yes and -dry-run need -recurse")
@@ -270,6 +273,9 @@ func NewPurge(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	recurse := fs.Bool("recurse", false, "Purge all keys under the prefix, which is taken literally. Use / for all keys.")
 	return func(ctx context.Context, args []string) error {
 		key, err := keyArgument(args, 1)
+		if err == nil && *recurse {
+			err = refuseParent(args)
+		}
 		if err != nil {
 			return err
 		}

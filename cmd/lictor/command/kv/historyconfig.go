@@ -20,6 +20,9 @@ func openPrefix(cn *cli.Connection, args []string) (*apiclient.Client, string, e
 	if len(args) != 1 || args[0] == "" {
 		return nil, "", cli.Failf("Error! Expected one PREFIX argument; use / for all keys")
 	}
+	if err := refuseParent(args); err != nil {
+		return nil, "", err
+	}
 	cl, err := cn.Client()
 	return cl, strings.TrimPrefix(args[0], "/"), err
 }

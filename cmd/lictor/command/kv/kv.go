@@ -12,14 +12,9 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
+	"lictor/internal/foundation/keypath"
 	"lictor/kv"
 )
-
-// widens reports whether cleaning a prefix selects a parent folder, as with "app/$UNSET/" or "app/x/..".
-func widens(prefix string) bool {
-	p := "/" + strings.TrimSuffix(prefix, "/") + "/"
-	return prefix != "" && (strings.HasSuffix(p, "//") || strings.HasSuffix(p, "/./") || strings.Contains(p, "/../"))
-}
 
 const missingKey = "Error! Missing KEY argument"
 
@@ -298,7 +293,7 @@ func NewDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		stored := key
-		if *recurse && widens(key) {
+		if *recurse && keypath.Widens(key) {
 			c.Warnf("Warning: %q is taken literally; its parent folder is not deleted\n", key)
 		} else if stored, err = cli.ResolveKey(ctx, cl, key, *recurse); err != nil {
 			return err
