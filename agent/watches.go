@@ -164,7 +164,7 @@ func (w *watches) start(d watch.Definition) *runningWatch {
 	log := w.Log.With("module", "agent.watch", "type", d.Type)
 	target := cmp.Or(d.Key, d.Prefix, d.Name, d.Service, d.ServiceID, d.State)
 	if script, ok := d.Handler.(*watch.Script); ok {
-		d.Handler = &watch.Script{Args: script.Args, Line: script.Line, Drainer: &w.drainer, Log: log.With("target", target)}
+		d.Handler = &watch.Script{Args: script.Args, Line: script.Line, Drainer: &w.drainer, Guarded: d.Singleton, Log: log.With("target", target)}
 	}
 	source := &localAPI{handler: w.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
 	handle := func(ctx context.Context, c watch.Change) error { return h.handle(ctx, d.Handler, c, log) }

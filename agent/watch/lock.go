@@ -34,6 +34,7 @@ const (
 	sessionTTL    = 10 * time.Second // the shortest that servers accept by default
 	maxSessionTTL = 24 * time.Hour
 	lockDelay     = time.Second
+	maxLockDelay  = time.Minute // the longest that servers apply
 	retryPause    = 500 * time.Millisecond
 	quotaPause    = 2 * time.Second // well below sessionTTL, because a session is not renewed until it holds the lock
 	// cleanupTimeout limits how long a stopping watch takes to record its last run, and to release the lock.
@@ -43,12 +44,13 @@ const (
 // A lock is a KV lock whose value survives its holders. It is not safe for concurrent use, except that renew and monitor may
 // run beside the other methods while it is held.
 type lock struct {
-	api     LockAPI
-	key     string
-	ttl     time.Duration
-	failed  func(error, time.Duration)  // reports an error that will be retried
-	ready   func(context.Context) error // must succeed before a free lock is taken
-	session *kvlock.Session             // of the current attempt, or nil
+	api      LockAPI
+	key      string
+	ttl      time.Duration
+	stopTime time.Duration               // see Singleton.StopTime
+	failed   func(error, time.Duration)  // reports an error that will be retried
+	ready    func(context.Context) error // must succeed before a free lock is taken
+	session  *kvlock.Session             // of the current attempt, or nil
 }
 
 // read returns the key, which is zero if it is missing. With an index, it is a blocking query.
@@ -134,7 +136,7 @@ func (l *lock) retryQuota(ctx context.Context, request func() error) error {
 func (l *lock) createSession(ctx context.Context) error {
 	for {
 		session, err := kvlock.CreateSession(ctx, l.api,
-			map[string]any{"Name": "Singleton watch", "TTL": l.ttl.String(), "LockDelay": lockDelay.String(), "NodeChecks": []string{}})
+			map[string]any{"Name": "Singleton watch", "TTL": l.ttl.String(), "LockDelay": l.delay().String(), "NodeChecks": []string{}})
 		if reason.Is(err, reason.SessionTTL) && l.ttl < maxSessionTTL { // session_ttl_min is higher
 			l.ttl = min(2*l.ttl, maxSessionTTL)
 			continue
@@ -145,6 +147,15 @@ func (l *lock) createSession(ctx context.Context) error {
 		l.session = session
 		return nil
 	}
+}
+
+// delay returns the session's lock delay. An agent that leaves ends its sessions, and a holder outside that agent may notice
+// only when its renewals have failed for a TTL.
+func (l *lock) delay() time.Duration {
+	if l.stopTime == 0 {
+		return lockDelay
+	}
+	return min(l.ttl+l.stopTime+lockDelay, maxLockDelay)
 }
 
 // A kvOp is an operation of a transaction.

@@ -178,3 +178,13 @@ func TestSingletonReportsWhyItLostTheLock(t *testing.T) {
 		})
 	}
 }
+
+func TestLockDelayOutlastsAHandlerOutsideTheAgent(t *testing.T) {
+	outside := lock{ttl: sessionTTL, stopTime: 5 * time.Second}
+	if got := outside.delay(); got <= outside.ttl+outside.stopTime {
+		t.Errorf("a rival can start after %s", got)
+	}
+	if got := (&lock{ttl: sessionTTL}).delay(); got != lockDelay {
+		t.Errorf("an agent's own handler delays a takeover by %s", got)
+	}
+}

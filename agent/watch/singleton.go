@@ -83,6 +83,8 @@ type Singleton struct {
 	// Handle runs the handler. Its context ends if the lock is lost. After ErrUnavailable it is called again, for a limited
 	// time. A change counts as handled unless the error is context.Canceled. Any other error ends Run.
 	Handle func(context.Context, Change) error
+	// StopTime is how long Handle may continue after its context ends, or 0 if it is killed at once and runs in the agent.
+	StopTime time.Duration
 	// Failed is called with each error that Run retries, and the delay. Calls may be concurrent.
 	Failed func(error, time.Duration)
 	// Held is called when the lock is acquired or given up.
@@ -104,7 +106,7 @@ func (s *Singleton) Run(ctx context.Context) error {
 	if _, err := s.Query.kind(); err != nil {
 		return err
 	}
-	l := &lock{api: s.Locks, key: s.Key, ttl: sessionTTL, failed: s.report, ready: s.tryQuery}
+	l := &lock{api: s.Locks, key: s.Key, ttl: sessionTTL, stopTime: s.StopTime, failed: s.report, ready: s.tryQuery}
 	backoff := retry.Backoff{Min: time.Second, Max: 10 * time.Second}
 	for {
 		value, err := l.acquire(ctx)

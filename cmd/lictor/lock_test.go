@@ -207,6 +207,9 @@ func TestSemaphoreIsSharedWithGoClient(t *testing.T) {
 	}
 	ours := startHolder(addr, "-n=2")
 	<-ours.stdout.seen
+	if all, _, err := cl.Session().List(nil); err != nil || len(all) != 1 || len(all[0].NodeChecks) > 0 {
+		t.Errorf("the failure of its agent must not free our slot before our deadline: %v, %v", all, err)
+	}
 	second := theirs(2)
 	if got, err := second.Acquire(nil); got == nil || err != nil {
 		t.Fatalf("there was no room for a second one: %v", err)

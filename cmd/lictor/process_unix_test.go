@@ -27,7 +27,7 @@ func TestUserSignalsReachTheCommand(t *testing.T) {
 
 // The shell dies of SIGTERM at once. The job in its pipeline ignores SIGTERM, and holds a named pipe open until it ends.
 func TestJobDoesNotOutliveItsLostLock(t *testing.T) {
-	for _, args := range [][]string{{"lock", "lk"}, {"watch", "-singleton", "-type=key", "-key=a"}} {
+	for _, args := range [][]string{{"lock", "lk"}, {"lock", "-pass-stdin", "lk"}, {"watch", "-singleton", "-type=key", "-key=a"}} {
 		t.Run(args[0], func(t *testing.T) {
 			t.Parallel()
 			addr, cl := startAgent(t)
@@ -38,6 +38,7 @@ func TestJobDoesNotOutliveItsLostLock(t *testing.T) {
 			script := fmt.Sprintf(`exec >/dev/null 2>&1; [ -p %[1]q ] || exit 0; (trap '' TERM; exec sleep 60 >%[1]q) | cat`, fifo)
 			j := startJob(addr, append(args, script)...)
 			defer j.wait()
+			j.stdin.Close()
 			defer func() { j.signals <- os.Interrupt }()
 			running, err := os.Open(fifo) // waits for the job
 			if err != nil {

@@ -124,9 +124,10 @@ func TestJobPromptsOnTheTerminal(t *testing.T) {
 		user   func(*shellSession)
 		code   int
 	}{
-		"answer":    {noJobControl + lock, func(s *shellSession) { s.see("Password:"); answer(s) }, 0},
-		"job fails": {lock + `\; exit 7`, func(s *shellSession) { s.see("Password:"); answer(s); s.see("handler: exit status 7") }, 2},
-		"Ctrl-C":    {noJobControl + lock, func(s *shellSession) { s.see("Password:"); s.press("\x03"); s.see("handler: signal: interrupt") }, 2},
+		"answer":                   {noJobControl + lock, func(s *shellSession) { s.see("Password:"); answer(s) }, 0},
+		"answer on standard input": {noJobControl + "lictor lock -pass-stdin lk . ./job", func(s *shellSession) { s.see("Password:"); answer(s) }, 0},
+		"job fails":                {lock + `\; exit 7`, func(s *shellSession) { s.see("Password:"); answer(s); s.see("handler: exit status 7") }, 2},
+		"Ctrl-C":                   {noJobControl + lock, func(s *shellSession) { s.see("Password:"); s.press("\x03"); s.see("handler: signal: interrupt") }, 2},
 		"Ctrl-Z": {lock + "\nstty echo; echo suspended; read line; fg", func(s *shellSession) { // an interactive shell runs stty itself
 			s.see("Password:")
 			s.press("\x1a")

@@ -3,7 +3,6 @@ package cli
 import (
 	"bufio"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -47,80 +46,128 @@ func TestZombiesDoNotDelayTheEndOfAGroup(t *testing.T) {
 	}
 }
 
-// The shell ends at once, while its command ignores SIGTERM and echoes its input.
-func TestOnlyALostLockKillsTheRestOfTheGroup(t *testing.T) {
-	for _, cause := range []string{"lost lock", "stop", "Ctrl-C", "exit", "exit after a lost lock"} {
-		t.Run(cause, func(t *testing.T) {
-			t.Parallel()
-			stdin, input, err1 := os.Pipe()
-			output, stdout, err2 := os.Pipe()
-			if err1 != nil || err2 != nil {
-				t.Fatal(err1, err2)
-			}
-			defer input.Close() // ends a command that survives
-			defer output.Close()
-			script := `exec 3<&0; (trap '' TERM; echo started; exec cat <&3) &`
-			if cause != "exit" {
-				script += " wait"
-			}
-			if cause == "exit after a lost lock" {
-				script = "trap 'exit 1' TERM; " + script
-			}
-			lost, stop, signals := make(chan struct{}), make(chan struct{}), make(chan os.Signal, 1)
-			child, err := (&Console{Out: stdout}).Start(ChildCommand{Args: []string{"/bin/sh", "-c", script}, Stdin: stdin, LockLost: lost})
-			if err != nil {
-				t.Fatal(err)
-			}
-			_, _ = stdin.Close(), stdout.Close()
-			_ = output.SetReadDeadline(time.Now().Add(time.Minute))
-			lines := bufio.NewReader(output)
-			if _, err := lines.ReadString('\n'); err != nil {
-				t.Fatal(err)
-			}
-			switch cause {
-			case "lost lock", "exit after a lost lock":
-				close(lost)
-			case "stop":
-				close(stop)
-			case "Ctrl-C":
-				signals <- os.Interrupt
-			}
-			start := time.Now()
-			_ = child.Wait(stop, signals)
-			if !strings.HasSuffix(cause, "lost lock") {
-				_, _ = input.WriteString("alive\n")
-				if line, err := lines.ReadString('\n'); line != "alive\n" {
-					t.Errorf("the command did not survive: %v", err)
+// A shellJob runs under a lock. Its shell ends at SIGTERM, while its command ignores that signal and echoes its input.
+type shellJob struct {
+	t          *testing.T
+	input      *os.File
+	output     *bufio.Reader // of the command and of the console
+	lost, stop chan struct{}
+	signals    chan os.Signal
+	ended      chan struct{} // closed when Wait has returned
+}
+
+// startShellJob starts a job whose shell runs rest after it has started the command.
+func startShellJob(t *testing.T, rest string, readsSignals bool) *shellJob {
+	t.Helper()
+	stdin, input, err1 := os.Pipe()
+	output, stdout, err2 := os.Pipe()
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	_ = output.SetReadDeadline(time.Now().Add(time.Minute))
+	j := &shellJob{t: t, input: input, output: bufio.NewReader(output), lost: make(chan struct{}), stop: make(chan struct{}),
+		signals: make(chan os.Signal), ended: make(chan struct{})}
+	script := `exec 3<&0; (trap '' TERM; echo started; exec cat <&3) & ` + rest
+	console := &Console{Out: stdout, Err: stdout, Signals: j.signals}
+	child, err := console.Start(ChildCommand{Args: []string{"/bin/sh", "-c", script}, Stdin: stdin, LockLost: j.lost})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var signals chan os.Signal
+	if readsSignals {
+		signals = j.signals
+	}
+	go func() {
+		defer close(j.ended)
+		_ = child.Wait(j.stop, signals)
+		_, _ = stdin.Close(), stdout.Close()
+	}()
+	t.Cleanup(func() {
+		input.Close() // ends a command that survives
+		<-j.ended
+		output.Close()
+	})
+	j.expect("started")
+	return j
+}
+
+func (j *shellJob) expect(prefix string) {
+	j.t.Helper()
+	if line, err := j.output.ReadString('\n'); !strings.HasPrefix(line, prefix) {
+		j.t.Fatalf("got %q, %v; want %q", line, err, prefix)
+	}
+}
+
+func (j *shellJob) expectAlive() {
+	j.t.Helper()
+	_, _ = j.input.WriteString("alive\n")
+	j.expect("alive")
+}
+
+// expectEnd waits until both the command and Wait have ended without further output.
+func (j *shellJob) expectEnd() {
+	j.t.Helper()
+	if rest, err := io.ReadAll(j.output); err != nil || len(rest) > 0 {
+		j.t.Fatalf("got %q, %v; want the end of the job", rest, err)
+	}
+}
+
+func TestStoppedJobKeepsItsLockUntilItsGroupEnds(t *testing.T) {
+	t.Parallel()
+	for end, cause := range map[string]func(*shellJob){
+		"by itself":         func(j *shellJob) { j.input.Close() },
+		"by another signal": func(j *shellJob) { j.signals <- syscall.SIGTERM },
+		"by a lost lock":    func(j *shellJob) { close(j.lost) },
+	} {
+		for _, command := range []string{"lock", "watch"} {
+			t.Run(command+" "+end, func(t *testing.T) {
+				t.Parallel()
+				j := startShellJob(t, "wait", command == "lock")
+				if command == "lock" {
+					j.signals <- os.Interrupt
+				} else {
+					close(j.stop)
 				}
-			} else if _, err := io.ReadAll(lines); err != nil || time.Since(start) < childGrace {
-				t.Errorf("the command was not killed at the end of its grace period: %v after %s", err, time.Since(start))
+				j.signals <- syscall.SIGTERM // too early to kill
+				j.expect("Holding the lock")
+				j.expectAlive()
+				cause(j)
+				j.expectEnd()
+			})
+		}
+	}
+}
+
+func TestGroupIsKilledAfterTheGracePeriod(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		rest string
+		lose bool
+	}{
+		"a lost lock ends the shell":  {"wait", true},
+		"the shell outlives a signal": {"trap '' TERM; echo started; wait", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := startShellJob(t, c.rest, true)
+			start := time.Now()
+			if c.lose {
+				close(j.lost)
+			} else {
+				j.expect("started")
+				j.signals <- os.Interrupt
+			}
+			j.expectEnd()
+			if elapsed := time.Since(start); elapsed < ChildGrace {
+				t.Errorf("killed after %s", elapsed)
 			}
 		})
 	}
 }
 
-// The subshell acts like a nested lictor lock, which kills its job just after the same grace period.
-func TestNestedLockGetsTimeToKillItsJob(t *testing.T) {
+func TestBackgroundProcessOutlivesAJobThatEndsByItself(t *testing.T) {
 	t.Parallel()
-	output, stdout, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer output.Close()
-	script := fmt.Sprintf(`(trap 'sleep %g; echo killed the job; exit' TERM; (echo started; exec sleep 60) & wait) & wait`, childGrace.Seconds()+0.1)
-	lost := make(chan struct{})
-	child, err := (&Console{Out: stdout}).Start(ChildCommand{Args: []string{"/bin/sh", "-c", script}, LockLost: lost})
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, _ = stdout.Close(), output.SetReadDeadline(time.Now().Add(time.Minute))
-	lines := bufio.NewReader(output)
-	if _, err := lines.ReadString('\n'); err != nil {
-		t.Fatal(err)
-	}
-	close(lost)
-	_ = child.Wait(nil, nil)
-	if rest, err := io.ReadAll(lines); string(rest) != "killed the job\n" {
-		t.Errorf("the nested command printed %q: %v", rest, err)
-	}
+	j := startShellJob(t, "exit", true)
+	<-j.ended
+	j.expectAlive()
 }

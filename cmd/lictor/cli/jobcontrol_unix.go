@@ -5,6 +5,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"syscall"
@@ -29,9 +30,18 @@ type terminalJob struct {
 	stops chan os.Signal // takes the signals that would stop this process; nobody reads it
 }
 
+// canLendTerminal is false if this process's group is outside its PID namespace, because it could not get the terminal back.
+func canLendTerminal() bool { return syscall.Getpgrp() != 0 }
+
+// mustShareGroup reports whether a child must stay in this process's group to read its input.
+func mustShareGroup(stdin io.Reader) bool {
+	file, ok := stdin.(*os.File)
+	return ok && !canLendTerminal() && term.IsTerminal(int(file.Fd()))
+}
+
 // waitOnTerminal waits for the child, and lends it the controlling terminal, if any, when it needs it.
 func (ch *Child) waitOnTerminal(c *Console) error {
-	if ch.group.Foreground || syscall.Getpgrp() == 0 { // a group outside this PID namespace could not get the terminal back
+	if ch.group.Foreground || !canLendTerminal() {
 		return ch.group.Wait()
 	}
 	tty, err := syscall.Open("/dev/tty", syscall.O_RDWR|syscall.O_CLOEXEC|syscall.O_NONBLOCK, 0)
@@ -51,7 +61,7 @@ func (ch *Child) waitOnTerminal(c *Console) error {
 			_ = syscall.Kill(0, syscall.SIGINT)
 			select {
 			case <-ch.ending:
-			case <-time.After(childGrace):
+			case <-time.After(ChildGrace):
 			}
 		}
 	}

@@ -71,12 +71,14 @@ func Acquire(ctx context.Context, c Config) (*Held, error) {
 	h := new(Held)
 	s := store{agent: c.Agent, retries: c.Retries}
 	key := path.Join(c.Prefix, lockName)
-	behavior := "release"
+	definition := newSession{Name: c.Session, Node: c.Node, TTL: sessionTTL.String(), Behavior: "release"}
 	if h.scheme = (mutex{s, key}); c.Limit > 1 {
 		h.scheme = semaphore{store: s, prefix: c.Prefix, key: key, limit: c.Limit}
-		behavior = "delete" // removes the contender key with the session
+		definition.Behavior = "delete" // removes the contender key with the session
+		// A slot has no lock delay, so the failure of an agent must not free it before the holder's own deadline.
+		definition.NodeChecks = []string{}
 	}
-	session, err := apiclient.CreateSession(ctx, c.Agent, newSession{Name: c.Session, Node: c.Node, TTL: sessionTTL.String(), Behavior: behavior})
+	session, err := apiclient.CreateSession(ctx, c.Agent, definition)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoSession, err)
 	}

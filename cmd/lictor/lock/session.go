@@ -22,10 +22,11 @@ const (
 
 // newSession is the body of the request that creates a session.
 type newSession struct {
-	Name     string
-	Node     string `json:",omitempty"`
-	TTL      string
-	Behavior string
+	Name       string
+	Node       string `json:",omitempty"`
+	TTL        string
+	Behavior   string
+	NodeChecks []string `json:",omitzero"` // nil selects serfHealth
 }
 
 // keepAlive renews a session until ctx ends. It calls lost if the session is gone, or no renewal has succeeded for sessionTTL.

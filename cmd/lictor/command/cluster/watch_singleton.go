@@ -23,7 +23,7 @@ func (s apiSource) Put(ctx context.Context, path string, body []byte) ([]byte, e
 // runSingleton runs the handler for each change while this process holds the watch's lock.
 func runSingleton(ctx context.Context, c *cli.Console, cl *apiclient.Client, d watch.Definition, command cli.ChildCommand) error {
 	d.Handler = &watch.Script{Args: command.Args}
-	s := &watch.Singleton{Source: apiSource{cl}, Locks: apiSource{cl}, Query: d.Query, Key: d.LockKey()}
+	s := &watch.Singleton{Source: apiSource{cl}, Locks: apiSource{cl}, Query: d.Query, Key: d.LockKey(), StopTime: cli.ChildGrace}
 	s.Handle = func(held context.Context, change watch.Change) error {
 		command.LockLost = held.Done()
 		if err := runHandler(ctx, c, command, change); err != nil && held.Err() == nil {

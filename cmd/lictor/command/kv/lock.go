@@ -207,7 +207,7 @@ func (l *lockRunner) timeoutReason(ctx context.Context, err error) string {
 func (l *lockRunner) runChild(ctx context.Context, held *lock.Held) error {
 	command := cli.ChildCommand{Args: l.child, Shell: l.options.shell, Env: []string{"CONSUL_LOCK_HELD=true"}, LockLost: held.Lost()}
 	if l.options.passStdin {
-		command.Stdin, command.Foreground = l.console.In, true
+		command.Stdin = l.console.In
 	}
 	process, failed := l.console.Start(command)
 	if failed != nil {
