@@ -23,8 +23,8 @@ func writeMarkdown(w io.Writer, table []cli.Command) {
 	fmt.Fprint(w, "\n## Client flags\n\nCommands that call the HTTP API accept these flags. A flag overrides its environment variable.\n")
 	_, shared := cli.SplitFlags(cli.ClientFlagSet())
 	writeFlagTable(w, shared)
-	fmt.Fprint(w, "\nThree settings have no flag: `CONSUL_HTTP_SSL=true` selects HTTPS, `CONSUL_HTTP_SSL_VERIFY=false` disables certificate\n"+
-		"verification, and `CONSUL_HTTP_AUTH=user:password` sets basic authentication.\n"+
+	fmt.Fprint(w, "\nThree settings have no flag: `CONSUL_HTTP_SSL` selects HTTPS unless it is empty, `false`, `0`, `no` or `off`,\n"+
+		"`CONSUL_HTTP_SSL_VERIFY=false` disables certificate verification, and `CONSUL_HTTP_AUTH=user:password` sets basic authentication.\n"+
 		"A `unix://` address always uses plain HTTP, so it must name a socket of `addresses.http`.\n")
 	for _, cmd := range table {
 		if cmd.Name != "" {

@@ -1633,7 +1633,7 @@ paths:
           name: address
           required: true
           schema: {type: string}
-        - description: Use the WAN pool if this has any value, such as `1`.
+        - description: With `true` or `1`, use the WAN pool.
           in: query
           name: wan
           schema: {type: string}
@@ -1688,7 +1688,7 @@ paths:
         Permission: Filtered by `node:read`.
       operationId: getAgentMembers
       parameters:
-        - description: Use the WAN pool if this has any value, such as `1`.
+        - description: With `true` or `1`, use the WAN pool.
           in: query
           name: wan
           schema: {type: string}
@@ -4447,7 +4447,7 @@ paths:
           required: true
           schema: {type: string}
         - allowEmptyValue: true
-          description: Purge every key that starts with the path. The value `false` turns it off.
+          description: Purge every key that starts with the path.
           in: query
           name: recurse
           schema:
@@ -4666,7 +4666,7 @@ paths:
           required: true
           schema: {type: string}
         - allowEmptyValue: true
-          description: Delete every key that starts with the path. The value `false` turns it off.
+          description: Delete every key that starts with the path.
           in: query
           name: recurse
           schema:
@@ -9993,6 +9993,7 @@ components:
     RaftUpgradeStatus:
       properties:
         Features:
+          description: those that have ended the rollback
           items: {$ref: '#/components/schemas/RaftUsedFeature'}
           type: [array, "null"]
         Finalized:
@@ -10000,7 +10001,7 @@ components:
           type: boolean
         OldestRelease: {description: that the datacenter can roll back to, type: string}
         Pending:
-          description: features that wait for the finalization
+          description: features that wait for the finalization; only 0.12.0 lists any
           items: {type: string}
           type: [array, "null"]
         Release: {description: of the server that responds, type: string}
