@@ -473,9 +473,10 @@ func TestAdvisory24Peers(t *testing.T) {
 	s.checkHealthy()
 }
 
-// Proxy extensions need service:write in service-defaults, and more in proxy-defaults. A JWT requirement needs a named provider.
+// Without strict permissions, proxy extensions need service:write in service-defaults, and more in proxy-defaults. A JWT requirement
+// needs a named provider.
 func TestAdvisory25Extensions(t *testing.T) {
-	s := startManaged(t, t.TempDir())
+	s := startManaged(t, t.TempDir(), `acl { enable_strict_permissions = false }`)
 	_, token := s.token(`service "db" { policy = "write" intentions = "write" }`)
 	const extension = `"EnvoyExtensions": [{"Name": "builtin/property-override", "Arguments": {"Patches": [{"ResourceFilter": {"ResourceType": "cluster", "Services": [{"Name": "web"}]}, "Op": "add", "Path": "/x", "Value": 1}]}}]`
 	for body, wanted := range map[string]int{

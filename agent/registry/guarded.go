@@ -62,7 +62,7 @@ func (g *Guarded) RegisterService(ctx context.Context, r Request, d *catalog.Ser
 	return g.Registry.RegisterService(ctx, r, d, replaceChecks)
 }
 
-// authorizeDefinition authorizes a normalized service definition: the service and the checks that it replaces, and its scripts.
+// authorizeDefinition authorizes a normalized service definition: the service and the checks that it replaces, its scripts and its overrides.
 func (g *Guarded) authorizeDefinition(ctx context.Context, token string, d *catalog.ServiceDefinition) error {
 	if err := g.authorizeService(ctx, token, d.ID); err != nil {
 		return err
@@ -72,7 +72,21 @@ func (g *Guarded) authorizeDefinition(ctx context.Context, token string, d *cata
 			return err
 		}
 	}
-	return nil
+	return g.authorizeOverrides(ctx, token, d)
+}
+
+// authorizeOverrides needs the servers' consent to a new Envoy override. This agent configures the proxy itself, so a refused sync
+// would not stop it.
+func (g *Guarded) authorizeOverrides(ctx context.Context, token string, d *catalog.ServiceDefinition) error {
+	added := g.Local.addedOverrides(d.ID, d.Proxy)
+	if len(added) == 0 {
+		return nil
+	}
+	az, err := g.Servers(ctx, token)
+	if err != nil {
+		return err
+	}
+	return catalog.AuthorizeOverrides(az, added, nil)
 }
 
 // DeregisterService implements Registry.

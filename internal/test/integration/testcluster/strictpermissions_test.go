@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const strictACLConfig = aclDenyConfig + ` acl { enable_strict_permissions = true }`
+const lenientACLConfig = aclDenyConfig + ` acl { enable_strict_permissions = false }`
 
 // tokenWithRules creates a policy and a token for it, and returns the token's secret.
 func tokenWithRules(c *Cluster, name, rules string) string {
@@ -31,7 +31,7 @@ func overrideRequests() (requests [][2]string) {
 		`"Config": {"envoy_extra_static_listeners_json": "{}"}`,
 		`"Config": {"EnvoyPublicListenerJSON": "{}"}`,
 		`"Config": {"envoy_bootstrap_json_tpl": "{}"}`,
-		`"Config": {"envoy_tracing_jſon": "{}"}`, // encoding/json matches this key too
+		`"Config": {"envoy_local_cluster_jſon": "{}"}`, // encoding/json matches this key too
 		`"Upstreams": [{"DestinationName": "db", "LocalBindPort": 9000, "Config": {"envoy_cluster_json": "{}"}}]`,
 		`"EnvoyExtensions": [{"Name": "builtin/lua", "Arguments": {"Script": "x"}}]`,
 	} {
@@ -57,13 +57,13 @@ func overrideRequests() (requests [][2]string) {
 
 func TestEnvoyOverridesNeedMeshWriteOnlyWithStrictPermissions(t *testing.T) {
 	t.Parallel()
-	for _, config := range []string{aclDenyConfig, strictACLConfig} {
+	for _, config := range []string{lenientACLConfig, aclDenyConfig} {
 		Run(t, 1, 0, config, func(c *Cluster) {
 			web, mesh := tokenWithRules(c, "web", webRules), tokenWithRules(c, "mesh", webRules+` mesh = "write"`)
 			c.Leader().Request("PUT", "/v1/catalog/register", `{"Node": "n", "Address": "10.1.1.1"}`)
 			for _, r := range overrideRequests() {
 				got := c.Leader().Request("PUT", r[0]+"?token="+web, r[1])
-				if config == strictACLConfig {
+				if config == aclDenyConfig {
 					if got.OK() || !strings.Contains(got.Body, "mesh:write") {
 						t.Errorf("service:write alone: %s %s: %d %s", r[0], r[1], got.Status, got.Body)
 					}
@@ -80,7 +80,7 @@ func TestEnvoyOverridesNeedMeshWriteOnlyWithStrictPermissions(t *testing.T) {
 // Agents merge the central defaults into their proxies and sync the result with the service's token.
 func TestStrictPermissionsAllowStoredAndCentralOverrides(t *testing.T) {
 	t.Parallel()
-	Run(t, 1, 0, strictACLConfig, func(c *Cluster) {
+	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
 		web, server := tokenWithRules(c, "web", webRules), c.Leader()
 		put := func(token, path, body string) {
 			t.Helper()
@@ -89,20 +89,20 @@ func TestStrictPermissionsAllowStoredAndCentralOverrides(t *testing.T) {
 			}
 		}
 		const defaults = `{"Kind": "service-defaults", "Name": "web", "UpstreamConfig": {"Defaults": {"EnvoyClusterJSON": "{}"}}`
-		put(managementToken, "/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_tracing_json": "{}"}}`)
+		put(managementToken, "/v1/config", `{"Kind": "proxy-defaults", "Name": "global", "Config": {"envoy_local_cluster_json": "{}"}}`)
 		put(managementToken, "/v1/config", defaults+`}`)
 		put(web, "/v1/config", defaults+`, "Protocol": "http"}`)
 		put(web, "/v1/agent/service/register",
 			`{"Name": "web", "Connect": {"SidecarService": {"Proxy": {"Upstreams": [{"DestinationName": "db", "LocalBindPort": 9000}]}}}}`)
 		c.Eventually("the merged sidecar is in the catalog", func() bool {
 			instances := server.Get("/v1/catalog/service/web-sidecar-proxy")
-			return strings.Contains(instances, "envoy_tracing_json") && strings.Contains(instances, "envoy_cluster_json")
+			return strings.Contains(instances, "envoy_local_cluster_json") && strings.Contains(instances, "envoy_cluster_json")
 		})
 		put(web, "/v1/agent/service/register", `{"Name": "web-sidecar-proxy", "Kind": "connect-proxy", "Port": 21000,
-			"Proxy": {"DestinationServiceName": "web", "Config": {"envoy_tracing_json": "{}"}}}`) // as read from the agent
+			"Proxy": {"DestinationServiceName": "web", "Config": {"envoy_local_cluster_json": "{}"}}}`) // as read from the agent
 
 		const proxy = `{"Node": "n", "Address": "10.1.1.1", "Service": {"Service": "web-proxy", "Kind": "connect-proxy", "Port": %d,
-			"Proxy": {"DestinationServiceName": "web", "Config": {"envoy_tracing_json": %q}}}}`
+			"Proxy": {"DestinationServiceName": "web", "Config": {"envoy_local_cluster_json": %q}}}}`
 		put(managementToken, "/v1/catalog/register", fmt.Sprintf(proxy, 1, `{"a": 1}`))
 		put(web, "/v1/catalog/register", fmt.Sprintf(proxy, 2, `{"a": 1}`))
 		if got := server.Request("PUT", "/v1/catalog/register?token="+web, fmt.Sprintf(proxy, 2, `{"a": 2}`)); got.Status != http.StatusForbidden {
@@ -111,10 +111,64 @@ func TestStrictPermissionsAllowStoredAndCentralOverrides(t *testing.T) {
 	})
 }
 
+func TestStrictPermissionsAllowPlainTracingAndARepeatedSidecar(t *testing.T) {
+	t.Parallel()
+	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
+		web := tokenWithRules(c, "web", webRules)
+		const sidecar = `{"Name": "web", "Connect": {"SidecarService": {"Proxy": {"Config": {%q: %q}}}}}`
+		for i, step := range []struct {
+			token, key, value string
+			want              int
+		}{
+			{web, "envoy_tracing_json", `{"http": {"typed_config": {"@type": "type.googleapis.com/envoy.config.trace.v3.ZipkinConfig"}}}`, http.StatusOK},
+			{managementToken, "envoy_public_listener_json", `{"name": "a"}`, http.StatusOK},
+			{web, "envoy_public_listener_json", `{"name": "a"}`, http.StatusOK},
+			{web, "envoy_public_listener_json", `{"name": "b"}`, http.StatusForbidden},
+		} {
+			got := c.Leader().Request("PUT", "/v1/agent/service/register?token="+step.token, fmt.Sprintf(sidecar, step.key, step.value))
+			if got.Status != step.want {
+				t.Errorf("step %d: got %d %s, want %d", i, got.Status, got.Body, step.want)
+			}
+		}
+	})
+}
+
+func TestOmittingClientAsksTheServersBeforeItAcceptsAnOverride(t *testing.T) {
+	runOmittingClient(t, func(c *Cluster, client *Node) {
+		const sidecar = `{"Name": "cart", "Connect": {"SidecarService": {"Proxy": {"Config": {"envoy_public_listener_json": "{}"}}}}}`
+		owner := client.registerCart()
+		client.wantAgentWrite(http.StatusForbidden, owner, "service/register", sidecar)
+		client.wantAgentWrite(http.StatusOK, managementToken, "service/register", sidecar)
+		client.wantAgentWrite(http.StatusOK, owner, "service/register", sidecar)
+	})
+}
+
+// Whoever writes an agent's files controls its proxies already, so the sidecar must not be missing from discovery.
+func TestProxyInAFileReachesTheCatalogWithoutItsOverrides(t *testing.T) {
+	t.Parallel()
+	const secret = "aaaaaaaa-0000-4000-8000-0000000000bb"
+	const service = ` service { name = "web" token = "` + secret + `"
+		connect { sidecar_service { proxy { config { protocol = "http" envoy_public_listener_json = "{}" } } } } }`
+	Run(t, 1, 0, aclDenyConfig+service, func(c *Cluster) {
+		server := c.Leader()
+		tokenWithRules(c, "web", webRules)
+		server.Request("PUT", "/v1/acl/token", `{"SecretID": "`+secret+`", "Policies": [{"Name": "web"}]}`)
+		c.Eventually("the sidecar is in the catalog", func() bool {
+			return strings.Contains(server.Get("/v1/catalog/service/web-sidecar-proxy"), `"protocol"`)
+		})
+		if got := server.Get("/v1/catalog/service/web-sidecar-proxy"); strings.Contains(got, "envoy_public_listener_json") {
+			t.Errorf("the catalog has the override: %s", got)
+		}
+		if got := server.Get("/v1/agent/service/web-sidecar-proxy"); !strings.Contains(got, "envoy_public_listener_json") {
+			t.Errorf("the agent has lost the override: %s", got)
+		}
+	})
+}
+
 func TestStrictPermissionsProtectTheIDOfAFailedNode(t *testing.T) {
 	t.Parallel()
 	const id = `"ID": "aaaaaaaa-0000-4000-8000-000000000001", "Address": "10.1.1.1"`
-	for config, want := range map[string]int{aclDenyConfig: http.StatusOK, strictACLConfig: http.StatusForbidden} {
+	for config, want := range map[string]int{lenientACLConfig: http.StatusOK, aclDenyConfig: http.StatusForbidden} {
 		Run(t, 1, 0, config, func(c *Cluster) {
 			token := tokenWithRules(c, "other", `node "other" { policy = "write" }`)
 			failed := `{"Node": "failed", ` + id + `, "Check": {"CheckID": "serfHealth", "Status": "critical"}}`
