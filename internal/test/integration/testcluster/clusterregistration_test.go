@@ -169,7 +169,7 @@ func TestClusterRegistrationNeedsOnlyTheServiceToken(t *testing.T) {
 
 func TestHeartbeatsWriteOnlyChanges(t *testing.T) {
 	t.Parallel()
-	Run(t, 1, 0, clusterRegistrationConfig+`check_update_interval = "1m"`, func(c *Cluster) {
+	Run(t, 1, 0, clusterRegistrationConfig+`check_update_interval = "1m" `+shortDeregisterMin, func(c *Cluster) {
 		n := c.Leader()
 		n.putOK("/v1/agent/service/register", webInstance(`"TTL": "10s", "DeregisterCriticalServiceAfter": "30s"`))
 		n.putOK("/v1/agent/check/pass/service:web-1?note=first", "")
