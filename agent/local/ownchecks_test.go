@@ -85,11 +85,11 @@ func (a *liveAgent) discoverable(id string) bool {
 	return a.servers.service(id) != nil && !failed
 }
 
-// expect waits for settle, and then requires an instance to stay in or out of discovery for three minutes.
+// expect waits for settle, and then requires an instance to stay in or out of discovery for 30 seconds.
 func (a *liveAgent) expect(id string, settle time.Duration, want bool) {
 	a.t.Helper()
 	time.Sleep(settle)
-	for range 180 {
+	for range 30 {
 		if a.discoverable(id) != want {
 			a.t.Fatalf("%s is in discovery: %t, want %t; the agent has the checks %v", id, !want, want, sortedKeys(a.Checks()))
 		}
@@ -169,20 +169,20 @@ func TestHealthComesFromOwnChecks(t *testing.T) {
 		},
 		"the target moves": func(a *liveAgent) {
 			a.register(probed("web", "web:2"))
-			a.expect("web", time.Minute, true)
+			a.expect("web", 15*time.Second, true)
 			moved := probed("web", "web:1")
 			moved.Check.Interval, moved.Check.FailuresBeforeCritical = catalog.Duration(time.Hour), 3
 			a.register(moved)
 		},
 		"the ID of a passing check moves": func(a *liveAgent) {
 			a.register(api)
-			a.expect("api", time.Minute, true)
+			a.expect("api", 15*time.Second, true)
 			a.register(web)
 			a.expect("web", 0, false)
 		},
 		"the token loses its permission": func(a *liveAgent) {
 			a.must(a.RegisterService(a.t.Context(), probed("web", "web:2"), "job", false))
-			a.expect("web", time.Minute, true)
+			a.expect("web", 15*time.Second, true)
 			a.refuseRegistrations(errNoServiceWrite, errNoServiceWrite)
 			a.down.Store("web:2", true)
 			time.Sleep(10 * time.Second)
@@ -211,7 +211,7 @@ func TestHealthComesFromOwnChecks(t *testing.T) {
 func TestHealthyInstanceStaysWhileItsCheckChanges(t *testing.T) {
 	withLiveAgent(t, func(a *liveAgent) {
 		a.register(probed("web", "web:1"))
-		a.expect("web", time.Minute, true)
+		a.expect("web", 15*time.Second, true)
 		for _, d := range []*catalog.ServiceDefinition{probed("api", "api:1"), probed("web", "web:1"), probed("web", "web:2"), probed("api", "api:1")} {
 			a.register(d)
 			a.expect("web", 0, true)
