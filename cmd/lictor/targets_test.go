@@ -161,9 +161,15 @@ func TestNoCommandWritesIfItWouldIgnoreAFlag(t *testing.T) {
 		if strings.Contains(command.Args, "COMMAND...") || command.Name == "monitor" { // the flag belongs to the child; monitor never ends
 			continue
 		}
-		_, out := a.run(command.Name, slices.Concat(command.args, []string{"stray", "-datacenter=nowhere"})...)
-		if a.writes.Load() > 0 && command.Name != "acl templated-policy preview" { // it reads with POST
-			t.Errorf("%s sent a write: %s", command.Name, out)
+		endings := []string{"stray -datacenter=nowhere"}
+		if command.Args == "[flags]" {
+			endings = append(endings, "false")
+		}
+		for _, ending := range endings {
+			_, out := a.run(command.Name, slices.Concat(command.args, strings.Fields(ending))...)
+			if a.writes.Load() > 0 && command.Name != "acl templated-policy preview" { // it reads with POST
+				t.Errorf("%s sent a write despite %q: %s", command.Name, ending, out)
+			}
 		}
 	}
 }

@@ -64,13 +64,16 @@ func takeBoolWord(fs *flag.FlagSet, args []string) bool {
 // IgnoreArguments warns about arguments that a command does not use. Consul ignores them silently.
 func (c *Console) IgnoreArguments(args []string) {
 	if len(args) > 0 { // not echoed: they may include a token
-		c.Warnf("Warning: ignoring %d argument(s) after the flags; write boolean flags as -name=false and quote values with spaces\n", len(args))
+		c.Warnf("Warning: ignoring %d argument(s) after the flags; quote values with spaces\n", len(args))
 	}
 }
 
 // IgnoreNonFlags is IgnoreArguments for commands that delete data, grant access or affect availability. It refuses to skip a flag, such as -cas
-// or -datacenter, that follows a stray argument.
+// or -datacenter, that follows a stray argument, and the value in "-name false", which would turn that flag on.
 func (c *Console) IgnoreNonFlags(args []string) error {
+	if len(args) > 0 && strings.EqualFold(args[0], "false") {
+		return Failf("Too many arguments (expected 0, got %d): write a boolean flag as -name=false", len(args))
+	}
 	for _, arg := range args {
 		if name, _, _ := strings.Cut(arg, "="); strings.HasPrefix(name, "-") {
 			return Failf("Too many arguments (expected 0, got %d): %s follows an argument and would be ignored", len(args), name)

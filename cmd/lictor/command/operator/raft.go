@@ -99,6 +99,9 @@ func NewRaftTransferLeader(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
 	id := fs.String("id", "", "Raft `ID` of the new leader. Default: any eligible voter.")
 	return func(ctx context.Context, args []string) error {
+		if len(args) > 0 && *id == "" {
+			return cli.Failf("Too many arguments: name the new leader with -id")
+		}
 		if err := c.IgnoreNonFlags(args); err != nil {
 			return err
 		}
