@@ -19,7 +19,7 @@ type HTTP struct {
 
 // HTTPConfig tunes the HTTP API.
 type HTTPConfig struct {
-	Block           []string          `config:"block_endpoints" debug:"HTTPBlockEndpoints"`       // URL path prefixes to block
+	Block           []string          `config:"block_endpoints" debug:"HTTPBlockEndpoints"`       // URL path prefixes to block; one under `/v1/kv/` also blocks its keys under `/v1/kv-`
 	AllowedHosts    []string          `config:"allowed_hosts" debug:"AllowedHosts"`               // additional host names allowed in browser requests, such as "consul.example.com" or "*.example.com"
 	AllowWriteFrom  []string          `config:"allow_write_http_from" debug:"AllowWriteHTTPFrom"` // CIDR blocks allowed to call write endpoints; empty allows all
 	ResponseHeaders map[string]string `config:"response_headers" debug:"HTTPResponseHeaders"`     // headers added to every response
