@@ -50,9 +50,10 @@ func TestSecondaryAwaitingRestoreRefusesReplacedInitialManagementToken(t *testin
 	})
 }
 
-// expectDuringElection sends each server a PUT every 10 ms until there is a leader. Slow disks let some arrive between the leader's
+// expectDuringElection sends each server a request every 10 ms until there is a leader. Slow disks let some arrive between the leader's
 // first writes.
-func (c *Cluster) expectDuringElection(path, want string) {
+func (c *Cluster) expectDuringElection(request, want string) {
+	method, path, _ := strings.Cut(request, " ")
 	var requests sync.WaitGroup
 	defer requests.Wait()
 	for range 3000 {
@@ -62,7 +63,7 @@ func (c *Cluster) expectDuringElection(path, want string) {
 				return
 			}
 			requests.Go(func() {
-				if a := n.Request("PUT", path, ""); !strings.Contains(a.Body, want) {
+				if a := n.Request(method, path, ""); !strings.Contains(a.Body, want) {
 					c.Errorf("%s on %s: %d %s", path, n.Name, a.Status, a.Body)
 				}
 			})
@@ -79,12 +80,12 @@ const (
 
 func TestInitialManagementTokenPrecedesFirstRequests(t *testing.T) {
 	t.Parallel()
-	for path, want := range map[string]string{"/v1/acl/bootstrap": bootstrapRefused, "/v1/kv/key": "true"} {
+	for request, want := range map[string]string{"PUT /v1/acl/bootstrap": bootstrapRefused, "PUT /v1/kv/key": "true", "GET /v1/catalog/nodes": `"Node"`} {
 		Run(t, 0, 0, aclDenyConfig, func(c *Cluster) {
 			for _, name := range []string{"s1", "s2", "s3"} {
 				c.Add(name, true, "bootstrap_expect = 3", holdThroughElection)
 			}
-			c.expectDuringElection(path, want)
+			c.expectDuringElection(request, want)
 		})
 	}
 }
@@ -100,7 +101,7 @@ func TestInitialManagementTokenPrecedesBootstrapWhenACLsAreEnabled(t *testing.T)
 			s.hcl = append(s.hcl, aclDenyConfig, holdThroughElection, "connect { enabled = true }") // the leader writes the CA first
 			s.Start()
 		}
-		c.expectDuringElection("/v1/acl/bootstrap", bootstrapRefused)
+		c.expectDuringElection("PUT /v1/acl/bootstrap", bootstrapRefused)
 		c.Leader().Put("key", "value")
 	})
 }
