@@ -57,7 +57,7 @@ func (s *site) meshHost(t *testing.T, addr string) *meshHost {
 	caFile := s.hosts[addr].path("/run/lictor/ca.pem")
 	api, err := newAPI(addr, caFile, s.token)
 	proccluster.Must(t, err)
-	h := &meshHost{programHost: &programHost{T: t, host: s.hosts[addr], agent: api, caFile: "/run/lictor/ca.pem", dir: t.TempDir()}}
+	h := &meshHost{programHost: &programHost{T: t, host: s.hosts[addr], agent: api, acls: api, caFile: "/run/lictor/ca.pem", dir: t.TempDir()}}
 	t.Cleanup(func() {
 		for _, line := range envoyproc.NACKs(h.host.agent().Log(), "") {
 			t.Errorf("an Envoy on %s rejected an update: %s", addr, line)

@@ -23,6 +23,7 @@ type programHost struct {
 	*testing.T
 	host   *host
 	agent  *proccluster.API // the client agent, with the management token
+	acls   *proccluster.API // an agent that serves /v1/acl until the leader changes
 	caFile string
 	// dir holds the program's files.
 	dir string
@@ -52,9 +53,9 @@ func (h *programHost) fromPage(page, pattern string) string {
 func (h *programHost) token(page, name string) string {
 	h.Helper()
 	policy := map[string]string{"Name": name, "Rules": h.documented(page, name+"-policy.hcl")}
-	proccluster.Must(h, h.agent.Call("PUT", "/v1/acl/policy", policy, nil))
+	proccluster.Must(h, h.acls.Call("PUT", "/v1/acl/policy", policy, nil))
 	var token struct{ SecretID string }
-	proccluster.Must(h, h.agent.Call("PUT", "/v1/acl/token", map[string]any{"Policies": []any{map[string]string{"Name": name}}}, &token))
+	proccluster.Must(h, h.acls.Call("PUT", "/v1/acl/token", map[string]any{"Policies": []any{map[string]string{"Name": name}}}, &token))
 	return token.SecretID
 }
 

@@ -74,8 +74,8 @@ func nomadConfig(h *programHost) string {
 	return "-config=" + h.write("nomad.hcl", fmt.Sprintf(nomadAgent, h.dir+"/data", clientAddr)+h.settings("nomad.hcl"))
 }
 
-// setUpNomad waits for Nomad and sets up workload identity. It returns a function that runs a command of Nomad's CLI.
-func setUpNomad(h *programHost, nomad proccluster.Daemon) func(args ...string) {
+// awaitNomad waits until Nomad has a leader. It returns a function that runs a command of Nomad's CLI.
+func awaitNomad(h *programHost, nomad proccluster.Daemon) func(args ...string) {
 	run := func(args ...string) {
 		h.Helper()
 		command := h.command("nomad", args...)
@@ -97,6 +97,12 @@ func setUpNomad(h *programHost, nomad proccluster.Daemon) func(args ...string) {
 		}
 		return nil
 	})
+	return run
+}
+
+// setUpNomad is awaitNomad, and also sets up workload identity.
+func setUpNomad(h *programHost, nomad proccluster.Daemon) func(args ...string) {
+	run := awaitNomad(h, nomad)
 	run(strings.Fields(h.fromPage(programsPage, `(?m)^nomad (setup consul .*)$`))...)
 	return run
 }
