@@ -115,7 +115,7 @@ func TestPublicEndpointsIgnoreAnUnknownToken(t *testing.T) {
 		c.Add("c2", false)
 		c.Sleep(10 * time.Second)
 		for _, n := range c.Running() {
-			for _, path := range []string{"status/leader", "status/peers", "catalog/datacenters", "coordinate/datacenters"} {
+			for _, path := range []string{"status/leader", "status/peers", "catalog/datacenters", "coordinate/datacenters", "connect/ca/roots", "agent/connect/ca/roots"} {
 				if a := n.Request("GET", "/v1/"+path, ""); !a.OK() {
 					t.Errorf("%s at %s: %d %s", path, n.Name, a.Status, a.Body)
 				}
