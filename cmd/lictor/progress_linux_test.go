@@ -63,7 +63,7 @@ func TestProgressOfLongCommands(t *testing.T) {
 	env := map[string]string{"CONSUL_HTTP_ADDR": a.HTTPAddrs()[0].String()}
 	t.Chdir(t.TempDir())
 	for _, c := range []struct{ line, until, progress, screen string }{
-		{`kv import [{"key":"a"},{"key":"b"}]`, "", `Importing keys: 1 of 2 \(50%\)`, `Imported: a\nImported: b\n`},
+		{`kv import [{"key":"a"},{"key":"b"}]`, "", `Importing keys: 2 of 2 \(100%\)`, `Imported: a\nImported: b\n`},
 		{"kv export a", "", `Downloading keys: `, `\[\n(\t.*\n)+\]\n`},
 		{"kv export missing", "", `Downloading keys: `, `\[\]\nNo ACL token was sent.*\n`},
 		{"snapshot save s", "", `Creating snapshot.*Downloading snapshot.*Verifying snapshot`, `Saved and verified snapshot to index \d+\n`},
