@@ -118,7 +118,7 @@ func TestKVRollbackOfAPrefix(t *testing.T) {
 	run(0, "Success", "kv put app/last 1")
 	run(0, "only deletes keys", "kv rollback -recurse -dry-run -to="+moment, "app/")
 	run(1, "either -to or -from-snapshot", "kv rollback -recurse app/")
-	run(1, "need -recurse", "kv rollback -to=1 app/changed")
+	run(1, "needs -recurse", "kv rollback -to=1 app/changed")
 
 	archive, err := os.ReadFile(snapshot)
 	if err == nil {
@@ -128,6 +128,32 @@ func TestKVRollbackOfAPrefix(t *testing.T) {
 		t.Fatal(err)
 	}
 	run(1, "Error reading snapshot", "kv rollback -recurse -yes -from-snapshot="+snapshot, "app/")
+}
+
+func TestKVRollbackOfOneKeyFromASnapshot(t *testing.T) {
+	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	snapshot := filepath.Join(t.TempDir(), "good.snap")
+	for _, line := range []string{
+		"kv put -flags=3 app/db good", "kv put app/db-old good", "kv put app/db/host good", "kv put -ttl=1h live good", "snapshot save " + snapshot,
+		"kv put app/db bad", "kv put app/db-old bad", "kv delete app/db/host", "kv put app/db2 later", "kv delete live",
+	} {
+		a.expect(0, "", line)
+	}
+	rollback := "kv rollback -from-snapshot=" + snapshot
+	a.expect(0, "revert   app/db\n", rollback, "-dry-run", "app/db")
+	a.expect(1, "CAS failed", rollback, "-modify-index=1", "app/db")
+	a.expect(1, "add -recurse", rollback, "app/")
+	a.expect(1, "has no key app/db2", rollback, "app/db2")
+	a.expect(0, "bad", "kv get app/db")
+	a.expect(0, "Rolled back app/db", rollback, "app/db")
+	if got := a.expect(0, "", "kv get -recurse app/"); got != "app/db:good\napp/db-old:bad\napp/db2:later\n" {
+		t.Errorf("the keys are %q", got)
+	}
+	a.expect(0, "Flags            3", "kv get -detailed app/db")
+	a.expect(0, "already equals", rollback, "-yes", "app/db")
+	a.expect(1, "add -include-live", rollback, "live")
+	a.expect(0, "Rolled back live", rollback, "-include-live", "live")
+	a.expect(0, "1h", "kv get -detailed live")
 }
 
 func TestKVRollbackWarnsOfUnrecordedTTLs(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"lictor/cmd/lictor/bulkkv"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
 	"lictor/kv"
@@ -41,6 +42,32 @@ func (s *savedTree) plan(ctx context.Context, cl *apiclient.Client) (*history.Pl
 		}
 	}
 	return plan, nil
+}
+
+// planKey returns the change that makes one key equal to the saved one, or nil if it is. It never deletes the key, because a snapshot
+// that lacks it is probably the wrong one.
+func (s *savedTree) planKey(ctx context.Context, cl *apiclient.Client, key string, expected cli.Optional[uint64]) (*history.Change, error) {
+	was := s.entries[key]
+	switch {
+	case was == nil && len(s.entries) > 0:
+		return nil, cli.Failf("Error! The snapshot has no key %s, only longer ones: add -recurse to roll back a prefix", cli.Printable(key))
+	case was == nil:
+		return nil, cli.Failf("Error! The snapshot has no key %s", cli.Printable(key))
+	case !utf8.ValidString(key): // JSON would turn the name into that of a different key
+		return nil, cli.Failf("Error! Cannot roll back %s: its name is not UTF-8", cli.Printable(key))
+	}
+	now, err := bulkkv.Get(ctx, cl, key)
+	if err != nil {
+		return nil, cli.Failf("Error reading the current key: %w", err)
+	}
+	change := changeBetween(now, was)
+	switch {
+	case expected.Or(change.ModifyIndex) != change.ModifyIndex:
+		return nil, keyChangedError(cli.Printable(key))
+	case now != nil && now.InitialRevision().SameState(was.InitialRevision()):
+		return nil, nil
+	}
+	return &change, nil
 }
 
 // changeBetween returns the change that replaces now with was. One of them may be nil.

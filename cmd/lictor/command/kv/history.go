@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -11,10 +10,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
-
-	"github.com/aymanbagabas/go-udiff"
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
@@ -193,27 +188,10 @@ func versionOf(r *revision.Revision) version {
 }
 
 func printDiff(c *cli.Console, from, to version) {
-	binary := func(b []byte) bool { return !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 }
 	if from.Flags != to.Flags {
 		c.Printf("Flags: %d -> %d\n", from.Flags, to.Flags)
 	}
-	switch {
-	case bytes.Equal(from.Value, to.Value):
-	case binary(from.Value) || binary(to.Value):
-		c.Printf("Binary values %s and %s differ\n", from.Label, to.Label)
-	default:
-		c.Printf("%s", printableLines(udiff.Unified(from.Label, to.Label, string(from.Value), string(to.Value))))
-	}
-}
-
-// printableLines replaces the characters that could control a terminal. Newlines and tabs stay, so that a diff remains a patch.
-func printableLines(text string) string {
-	return strings.Map(func(r rune) rune {
-		if r == '\n' || r == '\t' || unicode.IsGraphic(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, text)
+	c.Printf("%s", cli.Diff(from.Label, to.Label, from.Value, to.Value))
 }
 
 // NewRollback implements "lictor kv rollback".
@@ -236,8 +214,12 @@ func NewRollback(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 				return err
 			}
 			return tree.run(ctx, &restorer{console: c, client: cl, note: *note}, args)
+		case tree.to != "":
+			return cli.Failf("Error! -to needs -recurse")
+		case tree.snapshot != "":
+			return tree.restoreKey(ctx, &restorer{console: c, client: cl, note: *note}, args, expected)
 		case tree != treeRollback{}:
-			return cli.Failf("Error! -to, -from-snapshot, -include-live, -yes and -dry-run need -recurse")
+			return cli.Failf("Error! -include-live, -yes and -dry-run need -recurse or -from-snapshot")
 		}
 		h, err := readRevisions(ctx, cl, args, 2)
 		if err != nil {
@@ -256,7 +238,7 @@ func NewRollback(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error rolling back %s: %w", h.Key, err)
 		}
 		if !done {
-			return cli.Failf("Error! Did not roll back %s: CAS failed because the key has changed", h.Key)
+			return keyChangedError(h.Key)
 		}
 		c.Printf("Success! Rolled back %s to revision %d\n", h.Key, r.Index)
 		if !r.TTLKnown {

@@ -24,7 +24,7 @@ const batchBytes = 512 << 10
 
 var errIncomplete = &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("the prefix cannot be rolled back completely")}
 
-// treeRollback holds the flags and the state of "lictor kv rollback -recurse".
+// treeRollback holds the flags of "lictor kv rollback" that need -recurse or -from-snapshot.
 type treeRollback struct {
 	recurse, yes, dryRun, includeLive bool
 	to, snapshot                      string
@@ -33,10 +33,11 @@ type treeRollback struct {
 func (t *treeRollback) declare(fs *flag.FlagSet) {
 	fs.BoolVar(&t.recurse, "recurse", false, "Roll back all keys under the prefix, which is taken literally. Use / for all keys.")
 	fs.StringVar(&t.to, "to", "", "With -recurse: the `target`, which is a Raft index, an RFC 3339 time, or a duration such as 15m for that long ago.")
-	fs.StringVar(&t.snapshot, "from-snapshot", "", "With -recurse: take the keys from this snapshot `file` instead of KV history. Also needs operator:write.")
-	fs.BoolVar(&t.includeLive, "include-live", false, "With -recurse: also roll back keys that a session holds or held, and keys with a TTL.")
+	fs.StringVar(&t.snapshot, "from-snapshot", "", "Take the key or prefix from this snapshot `file` instead of KV history. Also needs operator:write.")
+	fs.BoolVar(&t.includeLive, "include-live", false,
+		"With -recurse or -from-snapshot: also roll back keys that a session holds or held, and keys with a TTL.")
 	fs.BoolVar(&t.yes, "yes", false, "With -recurse: do not ask for confirmation.")
-	fs.BoolVar(&t.dryRun, "dry-run", false, "With -recurse: print the whole plan and change nothing.")
+	fs.BoolVar(&t.dryRun, "dry-run", false, "With -recurse or -from-snapshot: print the whole plan and change nothing.")
 }
 
 // run plans the rollback of the prefix in args, asks and applies it.
