@@ -3,6 +3,7 @@ package main
 import (
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/command/acl"
+	"lictor/cmd/lictor/command/apply"
 	"lictor/cmd/lictor/command/catalog"
 	"lictor/cmd/lictor/command/cluster"
 	"lictor/cmd/lictor/command/diagnose"
@@ -82,6 +83,14 @@ func commands() []cli.Command {
 		{Name: "keyring", Topic: cli.Security, Args: "[flags]", About: "Manage gossip encryption keys across the cluster.",
 			Example: "lictor keyring -list", New: cluster.NewKeyring},
 
+		{Name: "apply", Topic: cli.Operations, Args: "[flags] DIR", About: "Make the cluster's keys, ACL policies and config entries match a folder. " +
+			"DIR has the subfolders kv, policies and config. The command validates every file, prints a plan and writes only what differs. " +
+			"It deletes nothing without -prune.",
+			Example: "lictor apply -validate cluster\nlictor apply -dry-run -prune=shop cluster\nlictor apply -prune=shop cluster", New: apply.New, Files: true},
+		{Name: "export", Topic: cli.Operations, Args: "[flags] DIR", About: "Write the cluster's keys, ACL policies and config entries to a folder for apply. " +
+			"The exit code is 2 if an object is left out or hidden by ACLs.",
+			Example: "lictor export cluster", New: apply.NewExport, Files: true, Confirms: true},
+
 		{Name: "kv", Topic: cli.KV, About: "Read and write the key/value store."},
 		{Name: "kv delete", Args: "[flags] KEY-OR-PREFIX", About: "Delete a key, or all keys under a prefix.",
 			Example: "lictor kv delete -recurse app/", New: kv.NewDelete, Confirms: true},
@@ -110,6 +119,7 @@ func commands() []cli.Command {
 		{Name: "kv put", Args: "[flags] KEY [VALUE]", About: "Write a value to a key. VALUE is a literal value, @FILE, or - for standard input.",
 			Example: "lictor kv put app/color red\nlictor kv put -cas -modify-index=42 app/color blue", New: kv.NewPut, Files: true, Confirms: true},
 		{Name: "kv rollback", Args: "[flags] KEY [REVISION] | -recurse PREFIX", About: "Restore an earlier value or a deleted key, with check-and-set. REVISION defaults to the previous value. " +
+			"With -from-snapshot, take the value from a snapshot instead. " +
 			"With -recurse, return a prefix to how it was at -to or in -from-snapshot; the exit code is 2 if some keys could not be rolled back.",
 			Example: "lictor kv rollback app/config\nlictor kv rollback app/config 42", New: kv.NewRollback, Confirms: true},
 		{Name: "kv search", Args: "[flags] TEXT [PREFIX]", About: "Find the keys whose name or value contains a text, ignoring letter case. The exit code is 2 if none does.",

@@ -64,6 +64,8 @@ func TestProgressOfLongCommands(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, c := range []struct{ line, until, progress, screen string }{
 		{`kv import [{"key":"a"},{"key":"b"}]`, "", `Importing keys: 2 of 2 \(100%\)`, `Imported: a\nImported: b\n`},
+		{"export e", "", `Downloading keys.*Writing files: 0 of 2`, `Exported to e.*\n`},
+		{"apply -prune=e e", "", `Reading files.*Reading keys: 0 of 2.*Applying changes`, `Plan: 0 to create, 0 to update, 0 to delete.\n`},
 		{"kv export a", "", `Downloading keys: `, `\[\n(\t.*\n)+\]\n`},
 		{"kv export missing", "", `Downloading keys: `, `\[\]\nNo ACL token was sent.*\n`},
 		{"snapshot save s", "", `Creating snapshot.*Downloading snapshot.*Verifying snapshot`, `Saved and verified snapshot to index \d+\n`},

@@ -24,6 +24,7 @@ var exampleFiles = map[string]string{
 
 // exampleArguments replaces the arguments of the examples that would fail before their first request, or name another host.
 var exampleArguments = map[string]string{
+	"apply":             "-allow-delete-all -prune=shop .",
 	"cluster adopt":     "-yes -ca=token -key=token",
 	"config write":      "entry.hcl",
 	"join":              "127.0.0.1:1",

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Local is an in-memory Log without Raft, for tests. It applies each command immediately, without encoding it.
+// Local is an in-memory Log without Raft, for tests and rehearsals. It applies each command immediately, without encoding it.
 type Local struct {
 	Cascades Cascades // set before the first Apply; may be nil
 

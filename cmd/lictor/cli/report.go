@@ -31,10 +31,18 @@ func (r *Report) Open(args []string) (*apiclient.Client, error) {
 	if err := NoArguments(args); err != nil {
 		return nil, err
 	}
-	if r.format != "pretty" && r.format != "json" {
-		return nil, Failf("Unknown format: %s", r.format)
+	if err := r.CheckFormat(); err != nil {
+		return nil, err
 	}
 	return r.cn.Client()
+}
+
+// CheckFormat validates -format, for a command that may not call Open.
+func (r *Report) CheckFormat() error {
+	if r.format != "pretty" && r.format != "json" {
+		return Failf("Unknown format: %s", r.format)
+	}
+	return nil
 }
 
 // Connection returns the client flags, for a command that also calls a second agent.

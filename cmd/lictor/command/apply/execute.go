@@ -1,0 +1,70 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/entryfile"
+)
+
+// execute writes the plan, and stops at the first failure. The inventory gains the new names before the first write, and loses
+// the old ones after the last, so that a later run can delete whatever this one leaves behind.
+func (r *run) execute(ctx context.Context, p *plan) error {
+	r.progress = r.console.StartProgress(cli.Phase{Label: "Applying changes", Unit: cli.Items, Total: int64(len(p.changes()))})
+	defer r.progress.Stop()
+	if p.stored == nil {
+		return r.writeChanges(ctx, p)
+	}
+	if err := p.stored.replace(ctx, r.client, p.stored.union(p.named)); err != nil {
+		return fmt.Errorf("Error recording the folder's objects: %w", err)
+	}
+	if err := r.writeChanges(ctx, p); err != nil {
+		return err
+	}
+	if err := p.stored.replace(ctx, r.client, p.named); err != nil {
+		return fmt.Errorf("Error recording the deletions: %w", err)
+	}
+	return nil
+}
+
+// writeChanges deletes policies last, because the run's own token may need them.
+func (r *run) writeChanges(ctx context.Context, p *plan) error {
+	if err := r.writeEach(ctx, p.policyWrites, r.writePolicy); err != nil {
+		return err
+	}
+	if err := r.writeEach(ctx, p.entries, r.writeEntry); err != nil {
+		return err
+	}
+	if err := r.writeKeys(ctx, p); err != nil {
+		return err
+	}
+	r.warnOfProxies(ctx, p.entries)
+	return r.writeEach(ctx, p.policyDeletions, r.writePolicy)
+}
+
+func (r *run) writeEach(ctx context.Context, changes []*change, write func(context.Context, *change) error) error {
+	for _, c := range changes {
+		if err := write(ctx, c); err != nil {
+			return fmt.Errorf("Failed to %s %s: %w", c.Action, c.label(), err)
+		}
+		r.markDone(c)
+	}
+	return nil
+}
+
+func (r *run) markDone(changes ...*change) {
+	for _, c := range changes {
+		c.Done = true
+	}
+	r.progress.Add(len(changes))
+}
+
+// warnOfProxies names the settings of the written entries that built-in proxies cannot enforce.
+func (r *run) warnOfProxies(ctx context.Context, changes []*change) {
+	for _, c := range changes {
+		if c.Action != actionDelete {
+			r.warnAbout(c.path, entryfile.ProxyWarnings(ctx, r.client, c.entry))
+		}
+	}
+}

@@ -1,0 +1,178 @@
+package apply
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/cmd/lictor/entryfile"
+	"lictor/internal/acl"
+	aclstore "lictor/internal/acl/store"
+	"lictor/internal/foundation/textfile"
+	"lictor/internal/mesh/configentry"
+)
+
+// The subfolders of a folder.
+const (
+	keysDir     = "kv"
+	policiesDir = "policies"
+	entriesDir  = "config"
+)
+
+// A folder holds the objects that its files define, each by its identity.
+type folder struct {
+	dir      string
+	keys     map[string][]byte
+	policies map[string]*policyFile // by policyID
+	entries  map[string]*entryFile  // by entryID
+}
+
+// A policyFile defines an ACL policy.
+type policyFile struct {
+	path        string // for messages
+	name, rules string
+}
+
+// An entryFile defines a config entry.
+type entryFile struct {
+	path  string // for messages
+	entry *configentry.Entry
+}
+
+// policyID returns the identity of a policy's name. Servers ignore its letter case.
+func policyID(name string) string { return strings.ToLower(name) }
+
+// entryName returns KIND/NAME.
+func entryName(e *configentry.Entry) string { return e.Kind + "/" + e.Name }
+
+// entryID returns the identity of an entry. Servers ignore the letter case of its name.
+func entryID(e *configentry.Entry) string { return strings.ToLower(entryName(e)) }
+
+func (f *folder) isEmpty() bool { return len(f.keys)+len(f.policies)+len(f.entries) == 0 }
+
+// loadFolder reads and validates each file. Its error names every faulty one.
+func loadFolder(dir string, progress *cli.Progress) (*folder, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, cli.Failf("Error opening the folder: %w", err)
+	}
+	defer root.Close()
+	f := &folder{dir: dir, keys: map[string][]byte{}, policies: map[string]*policyFile{}, entries: map[string]*entryFile{}}
+	var faults []error
+	w := &walker{root: root, enter: checkSubfolder}
+	w.visit = func(file string, read func() ([]byte, error)) error {
+		progress.Add(1)
+		return f.add(file, read)
+	}
+	w.fault = func(name string, err error) {
+		faults = append(faults, fmt.Errorf("%s: %s", f.shown(name), oneLine(withoutPath(err))))
+	}
+	if err := w.walk(".", nil); err != nil {
+		w.fault(".", err)
+	}
+	return f, errors.Join(faults...)
+}
+
+// shown returns a file's path as the user would type it.
+func (f *folder) shown(file string) string { return cli.Printable(filepath.Join(f.dir, file)) }
+
+// oneLine returns the text of an error, which may quote a file, as one printable line.
+func oneLine(err error) string { return cli.Printable(strings.Join(strings.Fields(err.Error()), " ")) }
+
+// checkSubfolder refuses an unknown subfolder, whose name is probably misspelled.
+func checkSubfolder(dir string) error {
+	switch top, _, _ := strings.Cut(dir, "/"); top {
+	case keysDir, policiesDir, entriesDir:
+		return nil
+	}
+	return fmt.Errorf("unknown folder: only %s, %s and %s are allowed here", keysDir, policiesDir, entriesDir)
+}
+
+// add validates a file and records its object.
+func (f *folder) add(file string, read func() ([]byte, error)) error {
+	top, rest, inSubfolder := strings.Cut(file, "/")
+	extension := path.Ext(file)
+	switch {
+	case !inSubfolder, top != keysDir && extension == ".md":
+		return nil
+	case top != keysDir && extension != ".hcl" && extension != ".json":
+		return errors.New("the name must end with .hcl or .json")
+	}
+	content, err := read()
+	if err != nil {
+		return err
+	}
+	switch top {
+	case keysDir:
+		return f.addKey(rest, content)
+	case policiesDir:
+		return f.addPolicy(file, strings.TrimSuffix(rest, extension), content)
+	}
+	return f.addEntry(file, content)
+}
+
+func (f *folder) addKey(key string, value []byte) error {
+	switch {
+	case !utf8.ValidString(key):
+		return errors.New("the name is not valid UTF-8: rename the file")
+	case strings.HasPrefix(key, inventoryPrefix):
+		return fmt.Errorf("keys under %s are reserved for the inventories of -prune", inventoryPrefix)
+	}
+	f.keys[key] = value
+	return nil
+}
+
+func (f *folder) addPolicy(file, name string, content []byte) error {
+	rules, err := parsePolicy(name, content)
+	if err != nil {
+		return err
+	}
+	if other := f.policies[policyID(name)]; other != nil {
+		return fmt.Errorf("%s also defines the policy %s", other.path, name)
+	}
+	f.policies[policyID(name)] = &policyFile{path: f.shown(file), name: name, rules: rules}
+	return nil
+}
+
+// parsePolicy validates the name and the content of a policy's file, and returns its rules.
+func parsePolicy(name string, content []byte) (string, error) {
+	if err := aclstore.CheckCustomPolicyName(name); err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return "", err
+	}
+	rules := string([]rune(string(text))) // what the servers receive: JSON replaces each byte that is not UTF-8
+	return rules, acl.CheckNewRules(rules, acl.Defaults{})
+}
+
+func (f *folder) addEntry(file string, content []byte) error {
+	e, err := parseEntry(content)
+	if err != nil {
+		return err
+	}
+	if other := f.entries[entryID(e)]; other != nil {
+		return fmt.Errorf("%s also defines the entry %s", other.path, entryName(e))
+	}
+	f.entries[entryID(e)] = &entryFile{path: f.shown(file), entry: e}
+	return nil
+}
+
+// parseEntry validates the content of an entry's file.
+func parseEntry(content []byte) (*configentry.Entry, error) {
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return nil, err
+	}
+	e, err := entryfile.Parse(string(text))
+	if err != nil {
+		return nil, err
+	}
+	return e, configentry.Check(e)
+}

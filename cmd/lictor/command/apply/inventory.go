@@ -1,0 +1,184 @@
+package apply
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"lictor/cmd/lictor/bulkkv"
+	"lictor/internal/apiclient"
+	"lictor/internal/mesh/configentry"
+	"lictor/internal/txn"
+	"lictor/kv"
+)
+
+const (
+	// inventoryPrefix followed by the name of -prune is the key of an inventory.
+	inventoryPrefix = "lictor/apply/"
+	// inventoryVersion is the only version of the stored format. docs/internals/formats.md describes it.
+	inventoryVersion = 1
+)
+
+var inventoryName = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+
+// An inventory lists the objects that a folder has named, by their identities. Each list is sorted and has no duplicates.
+type inventory struct {
+	Keys     []string `json:",omitempty"`
+	Policies []string `json:",omitempty"`
+	Config   []string `json:",omitempty"`
+}
+
+// inventoryValue is the stored form of an inventory.
+type inventoryValue struct {
+	Version int
+	inventory
+}
+
+func (f *folder) inventory() inventory {
+	return inventory{
+		Keys:     slices.Sorted(maps.Keys(f.keys)),
+		Policies: slices.Sorted(maps.Keys(f.policies)),
+		Config:   slices.Sorted(maps.Keys(f.entries)),
+	}
+}
+
+// combine applies an operation to each pair of lists.
+func (v inventory) combine(other inventory, op func(a, b []string) []string) inventory {
+	return inventory{op(v.Keys, other.Keys), op(v.Policies, other.Policies), op(v.Config, other.Config)}
+}
+
+func (v inventory) union(other inventory) inventory {
+	return v.combine(other, func(a, b []string) []string {
+		all := slices.Concat(a, b)
+		slices.Sort(all)
+		return slices.Compact(all)
+	})
+}
+
+func (v inventory) without(other inventory) inventory {
+	return v.combine(other, func(a, b []string) []string {
+		return slices.DeleteFunc(slices.Clone(a), func(name string) bool {
+			_, found := slices.BinarySearch(b, name)
+			return found
+		})
+	})
+}
+
+func (v inventory) size() int { return len(v.Keys) + len(v.Policies) + len(v.Config) }
+
+func (v inventory) encode() []byte {
+	value, _ := json.Marshal(inventoryValue{inventoryVersion, v}) // plain data
+	return value
+}
+
+// decodeInventory parses the value of an inventory's key.
+func decodeInventory(value []byte) (inventory, error) {
+	var stored inventoryValue
+	if err := json.Unmarshal(value, &stored); err != nil {
+		return inventory{}, err
+	}
+	if stored.Version != inventoryVersion {
+		return inventory{}, fmt.Errorf("it has version %d, and this release reads only version %d", stored.Version, inventoryVersion)
+	}
+	for _, key := range stored.Keys {
+		if key == "" || strings.HasPrefix(key, inventoryPrefix) {
+			return inventory{}, fmt.Errorf("it lists the invalid key %q", key)
+		}
+	}
+	for i, name := range stored.Policies {
+		stored.Policies[i] = policyID(name)
+	}
+	for i, id := range stored.Config {
+		if kind, name, _ := strings.Cut(id, "/"); !configentry.KnownKind(kind) || name == "" {
+			return inventory{}, fmt.Errorf("it lists the unknown config entry %q", id)
+		}
+		stored.Config[i] = strings.ToLower(id)
+	}
+	return inventory{}.union(stored.inventory), nil
+}
+
+// A storedInventory is the last known state of an inventory's key.
+type storedInventory struct {
+	inventory
+	key   string
+	index uint64 // 0 if the key does not exist
+}
+
+func parseStoredInventory(e *kv.Entry) (*storedInventory, error) {
+	v, err := decodeInventory(e.Value)
+	if err != nil {
+		return nil, fmt.Errorf("the inventory %s is unreadable: %w. Restore the key, or delete it to start a new inventory", e.Key, err)
+	}
+	return &storedInventory{inventory: v, key: e.Key, index: e.ModifyIndex}, nil
+}
+
+// readInventory returns an empty inventory if the key does not exist.
+func readInventory(ctx context.Context, cl *apiclient.Client, key string) (*storedInventory, error) {
+	e, err := bulkkv.Get(ctx, cl, key)
+	if err != nil {
+		return nil, fmt.Errorf("read the inventory %s: %w", key, err)
+	}
+	if e == nil {
+		return &storedInventory{key: key}, nil
+	}
+	return parseStoredInventory(e)
+}
+
+// readOthers returns the objects of the other inventories that the token can read.
+func (s *storedInventory) readOthers(ctx context.Context, cl *apiclient.Client) (inventory, error) {
+	var entries []*kv.Entry
+	err := cl.Get(ctx, "/v1/kv/"+inventoryPrefix, url.Values{"recurse": {""}}, &entries)
+	if err != nil && !apiclient.NotFound(err) {
+		return inventory{}, fmt.Errorf("list the inventories under %s: %w", inventoryPrefix, err)
+	}
+	var all inventory
+	for _, e := range entries {
+		if e.Key == s.key || !inventoryName.MatchString(strings.TrimPrefix(e.Key, inventoryPrefix)) {
+			continue
+		}
+		other, err := parseStoredInventory(e)
+		if err != nil {
+			return inventory{}, err
+		}
+		all = all.union(other.inventory)
+	}
+	return all, nil
+}
+
+// replace writes next with check-and-set, unless the inventory already equals it.
+func (s *storedInventory) replace(ctx context.Context, cl *apiclient.Client, next inventory) error {
+	value := next.encode()
+	if bytes.Equal(value, s.encode()) {
+		return nil
+	}
+	w := bulkkv.Writer{Client: cl}
+	_, err := w.Write(ctx, []bulkkv.Op{{Verb: txn.CAS, Key: s.key, Value: value, Index: s.index}})
+	switch {
+	case bulkkv.TooLarge(err):
+		return fmt.Errorf("the inventory %s is too large for a key, with %d names: split the folder", s.key, next.size())
+	case errors.Is(err, bulkkv.ErrConflict):
+		return s.conflict()
+	case err != nil:
+		return fmt.Errorf("write the inventory: %w", err)
+	}
+	written, err := readInventory(ctx, cl, s.key) // the response has no index
+	if err != nil {
+		return err
+	}
+	if !bytes.Equal(written.encode(), value) {
+		return s.conflict()
+	}
+	*s = *written
+	return nil
+}
+
+func (s *storedInventory) conflict() error {
+	return fmt.Errorf("the inventory %s changed after the plan: make sure that only one run uses it at a time", s.key)
+}

@@ -1,0 +1,48 @@
+package apply
+
+import (
+	"bytes"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+// Clusters store this format, so every later release must read the fixture.
+func TestInventoryFixture(t *testing.T) {
+	fixture, err := os.ReadFile("testdata/inventory-v1.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := decodeInventory(fixture)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := mustLoad(t, map[string]string{
+		"kv/shop/port": "", "kv/shop/Color": "", "policies/Shop.hcl": "", "policies/team/web.json": "{}",
+		"config/a.hcl": `Kind = "mesh"`, "config/b.hcl": `Kind = "service-defaults" Name = "Web"`,
+	})
+	if diff := cmp.Diff(f.inventory(), got); diff != "" {
+		t.Errorf("(-folder +fixture):\n%s", diff)
+	}
+	if encoded := f.inventory().encode(); !bytes.Equal(encoded, fixture) {
+		t.Errorf("the format has changed: %s", encoded)
+	}
+}
+
+func TestUnreadableInventories(t *testing.T) {
+	for value, want := range map[string]string{
+		``:                                   "unexpected end",
+		`{}`:                                 "version 0",
+		`{"Version":2,"Keys":["a"]}`:         "version 2",
+		`{"Version":1,"Keys":[""]}`:          "invalid key",
+		`{"Version":1,"Config":["mesh"]}`:    "unknown config entry",
+		`{"Version":1,"Config":["../kv/a"]}`: "unknown config entry",
+		`{"Version":1,"Keys":["lictor/apply/b"]}`: "invalid key",
+	} {
+		if _, err := decodeInventory([]byte(value)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", value, err, want)
+		}
+	}
+}
