@@ -4,6 +4,8 @@ bench-micro: ## run the Go microbenchmarks of all packages; the other suites mea
 	$(GO_TEST) -run '^$$' -bench . -benchmem ./...
 bench-agent: build ## measure the agent over HTTP and DNS; RUN=REGEXP selects workloads, VS=PATH adds a second binary, ROUNDS and SECONDS set the length; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '$(value RUN)' -vs '$(VS)' -rounds $(or $(ROUNDS),3) -seconds $(or $(SECONDS),4)
+bench-apply: build ## time apply, export and kv import with 10,000 and 100,000 keys and 5 ms per fsync: three minutes; RUN=Apply or Import selects a part; VS=PATH adds a second build's import; needs what latency needs
+	LATENCY_VS='$(if $(VS),$(abspath $(VS)))' $(GO_TEST) -run '^$$' -tags $(TAGS),bench -bench '$(or $(value RUN),Apply|Import)' -benchtime 1x -timeout 30m -exec 'unshare --map-root-user --net --mount' ./internal/test/bench/latency
 bench-busy: build ## measure a bystander's p99 beside 150 workers that scan the catalog; VS=PATH adds a second binary: 30 s each; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '^busy$$' -vs '$(VS)' -rounds $(or $(ROUNDS),1)
 bench-dataplane: build ## serve 2,000 simulated consul-dataplane pods, and kill the leader: two minutes; Linux only; tune with FLEET_PODS
@@ -19,7 +21,7 @@ bench-heartbeat: build ## measure the leader with 50,000 cluster registrations a
 bench-k8s: build build-k8s ## time the first sync of 1,000 Kubernetes Services with 10,000 pods, and measure its memory; Linux only
 	LICTOR='$(abspath $(BIN))' LICTOR_K8S_BINARY='$(abspath bin/lictor-k8s)' $(GO) test -C cmd/lictor-k8s -run '^$$' -bench . -benchtime 1x ./catalogsync
 bench-latency: build ## time writes, locks, registrations and their first DNS answers with 5 ms per fsync and 1.5 ms per round trip: 30 s; VS=PATH runs a second build beside it; needs Linux 5.19, iproute2 and TUN devices
-	LATENCY_VS='$(if $(VS),$(abspath $(VS)))' $(GO_TEST) -run '^$$' -tags $(TAGS),bench -bench . -benchtime 1x -exec 'unshare --map-root-user --net --mount' ./internal/test/bench/latency
+	LATENCY_VS='$(if $(VS),$(abspath $(VS)))' $(GO_TEST) -run '^$$' -tags $(TAGS),bench -bench Latency -benchtime 1x -exec 'unshare --map-root-user --net --mount' ./internal/test/bench/latency
 bench-memory: build ## check the peak memory of deletes, restores, restarts and a follower's catch-up; needs Linux, and 2 GiB of disk space
 	$(GO_TEST) -v -run '^$$' -tags $(TAGS),e2e -bench Memory -benchtime 1x -timeout 30m ./internal/test/e2e/crash
 bench-paired: build ## compare with the build VS=PATH on the production workload, in short turns; tune with RUN, CLIENTS, TURNS, ROUNDS and HTTP2=1; Linux only
