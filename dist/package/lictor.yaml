@@ -31,7 +31,7 @@ contents:
   - {dst: /etc/lictor.d, type: dir, file_info: {mode: 0750, group: lictor}}
   # postinstall copies this file to /etc/lictor.d once. As a configuration file of the package, it would make upgrades prompt or replace it.
   - {src: 0-defaults.hcl, dst: /usr/share/lictor/0-defaults.hcl, file_info: {mode: 0644}}
-  # The packages up to 0.6.0 own the copy. Without this entry, rpm would erase it with them. dpkg keeps it as an obsolete conffile.
+  # On a host whose installed package owns the copy, rpm would erase it without this entry. dpkg keeps it as an obsolete conffile.
   - {dst: /etc/lictor.d/0-defaults.hcl, type: ghost, file_info: {mode: 0640, group: lictor}}
-  # As a conffile, this also protects the agent in a rollback to 0.6.0. Never change its content: dpkg would prompt on hosts that edited it.
+  # Never change the content of this conffile: dpkg would prompt on hosts that edited it.
   - {src: needrestart.conf, dst: /etc/needrestart/conf.d/50-lictor-package.conf, type: config|noreplace, file_info: {mode: 0644}}

@@ -7,22 +7,19 @@ import (
 	"slices"
 )
 
-// Every Service of the servers selects serverLabel. All but the headless one also select servingLabel.
-const (
-	serverLabel  = "lictor/server"
-	servingLabel = "lictor/serving"
-)
+// Every Service of the servers selects servingLabel, except the headless one.
+const servingLabel = "lictor/serving"
 
-// labelServers takes isolated servers out of the Services while others have a leader, and labels pods of older charts.
+// labelServers takes isolated servers out of the Services while others have a leader.
 func (c *controller) labelServers(ctx context.Context, p *pass) error {
 	hasLeader := slices.ContainsFunc(p.servers, func(s server) bool { return s.voting })
 	var errs []error
 	for _, s := range p.servers {
 		serving := !hasLeader || !s.isolated
-		if s.uid == "" || (s.labels[serverLabel] == c.StatefulSet && (s.labels[servingLabel] == "true") == serving) {
+		if s.uid == "" || (s.labels[servingLabel] == "true") == serving {
 			continue
 		}
-		labels := map[string]any{serverLabel: c.StatefulSet, servingLabel: nil}
+		labels := map[string]any{servingLabel: nil}
 		if serving {
 			labels[servingLabel] = "true"
 		}

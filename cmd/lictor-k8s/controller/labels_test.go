@@ -10,15 +10,14 @@ import (
 )
 
 func TestLabelServers(t *testing.T) {
-	serving := map[string]string{serverLabel: "lictor", servingLabel: "true"}
-	removed := map[string]string{serverLabel: "lictor", servingLabel: ""}
+	serving := map[string]string{servingLabel: "true"}
+	removed := map[string]string{servingLabel: ""}
 	for _, test := range []struct {
 		name                 string
 		isolated, othersVote bool
 		labels, wantPatch    map[string]string
 	}{
 		{"healthy", false, true, serving, nil},
-		{"a pod of 0.4.0", false, true, nil, serving},
 		{"isolated", true, true, serving, removed},
 		{"still isolated", true, true, removed, nil},
 		{"reconnected", false, true, removed, serving},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -55,7 +54,8 @@ func (c *controller) ensureCredentials(ctx context.Context, p *pass, now time.Ti
 				return err
 			}
 		}
-		return c.fillTokens(data)
+		c.fillTokens(data)
+		return nil
 	})
 	if err != nil {
 		return err
@@ -144,24 +144,13 @@ func (c *controller) fillRootKeys(ctx context.Context, data secretData, volumesU
 	return nil
 }
 
-// fillTokens generates missing tokens, and derives the files that pods of chart 0.4.0 mount during an upgrade or a rollback.
-func (c *controller) fillTokens(data secretData) error {
+// fillTokens generates missing tokens.
+func (c *controller) fillTokens(data secretData) {
 	for name := range c.Policies {
 		if len(data[name+"-token"]) == 0 {
 			data[name+"-token"] = []byte(formatUUID(randomBytes(16)))
 		}
 	}
-	for _, role := range []string{"server", "client"} {
-		if len(data[role+"-token"]) == 0 {
-			continue // Without the file, pods wait for their token instead of starting without it.
-		}
-		text, err := json.Marshal(map[string]any{"encrypt": string(data[gossipKey]), "acl": map[string]any{"tokens": agentTokens(role, data)}})
-		if err != nil {
-			return err
-		}
-		data[role+".json"] = text
-	}
-	return nil
 }
 
 // updateSecret applies change to a Secret's data, which is empty for a new Secret, and writes the result if it differs.

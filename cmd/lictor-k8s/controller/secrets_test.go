@@ -1,9 +1,9 @@
 package controller
 
 import (
-	"bytes"
 	"crypto/x509"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -86,14 +86,24 @@ func TestSecretsAreGeneratedOnce(t *testing.T) {
 	ensure(t, c, time.Now(), "")
 }
 
+// publishedConfig returns the content of the Secret that the agents of a role mount.
+func publishedConfig(t *testing.T, role string, credentials secretData) string {
+	data := secretData{}
+	if err := (consumer{Name: role, Workload: "agents"}).fill(data, credentials, false); err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintf("%s", data)
+}
+
 func TestClientsGetNoServerSecrets(t *testing.T) {
 	c, api := newTestController()
 	c.Policies["client"] = nil
 	ensure(t, c, time.Now(), "")
 	data := api.secret(t, "credentials")
+	config := publishedConfig(t, "client", data)
 	for key, want := range map[string]bool{gossipKey: true, "client-token": true, "server-token": false, managementKey: false, recoveryKey: false} {
-		if bytes.Contains(data["client.json"], data[key]) != want {
-			t.Errorf("client.json contains %s: got %t", key, !want)
+		if strings.Contains(config, string(data[key])) != want {
+			t.Errorf("the clients' Secret contains %s: got %t", key, !want)
 		}
 	}
 }
@@ -108,9 +118,9 @@ func TestExistingSecret(t *testing.T) {
 	mine.Data[recoveryKey] = []byte("recovery")
 	api.objects["secrets/mine"], _ = json.Marshal(mine)
 	ensure(t, c, time.Now(), "")
-	config := string(api.secret(t, "credentials")["server.json"])
+	config := publishedConfig(t, "server", api.secret(t, "credentials"))
 	if !strings.Contains(config, `"encrypt":"key"`) || !strings.Contains(config, `"initial_management":"a\"${b}"`) {
-		t.Errorf("server.json is %s", config)
+		t.Errorf("the servers' Secret has %s", config)
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 )
 
 // removeRenamedSyncNodes records each sync.nodeName of this release in the KV store, and removes the instances of the earlier ones.
-// It must run before the ACL policies are rewritten, because the sync's policy is the only record that release 0.4.0 left.
 func (c *controller) removeRenamedSyncNodes(ctx context.Context, p *pass) error {
 	current := syncNode(c.Policies["sync"])
 	i := slices.IndexFunc(p.servers, func(s server) bool { return s.voting })
@@ -27,7 +26,7 @@ func (c *controller) removeRenamedSyncNodes(ctx context.Context, p *pass) error 
 		return err
 	}
 	prefix := "lictor-k8s/releases/" + c.kube.namespace + "/" + c.StatefulSet + "/sync-nodes/"
-	nodes, err := c.recordSyncNodes(ctx, api, prefix, current)
+	nodes, err := recordSyncNode(ctx, api, prefix, current)
 	if err != nil {
 		return fmt.Errorf("record the sync's node: %w", err)
 	}
@@ -48,8 +47,8 @@ func (c *controller) removeRenamedSyncNodes(ctx context.Context, p *pass) error 
 	return errors.Join(errs...)
 }
 
-// recordSyncNodes adds the current node and that of the stored ACL policy to the keys under prefix. It returns all recorded nodes.
-func (c *controller) recordSyncNodes(ctx context.Context, api *apiclient.Client, prefix, current string) ([]string, error) {
+// recordSyncNode adds the current node to the keys under prefix. It returns all recorded nodes.
+func recordSyncNode(ctx context.Context, api *apiclient.Client, prefix, current string) ([]string, error) {
 	var nodes []string
 	if err := api.Get(ctx, "/v1/kv/"+prefix, url.Values{"keys": {""}}, &nodes); err != nil && !apiclient.NotFound(err) {
 		return nil, err
@@ -57,23 +56,10 @@ func (c *controller) recordSyncNodes(ctx context.Context, api *apiclient.Client,
 	for i, key := range nodes {
 		nodes[i] = strings.TrimPrefix(key, prefix)
 	}
-	var stored policy
-	if err := api.Get(ctx, "/v1/acl/policy/name/"+c.StatefulSet+"-sync", nil, &stored); err != nil && !apiclient.NotFound(err) {
-		return nil, err
+	if slices.Contains(nodes, current) {
+		return nodes, nil
 	}
-	used := []string{current}
-	if node := syncNode([]byte(stored.Rules)); node != "" && stored.Description == aclDescription {
-		used = append(used, node)
-	}
-	for _, node := range used {
-		if !slices.Contains(nodes, node) {
-			if err := api.Put(ctx, "/v1/kv/"+prefix+node, nil, nil); err != nil {
-				return nil, err
-			}
-			nodes = append(nodes, node)
-		}
-	}
-	return nodes, nil
+	return append(nodes, current), api.Put(ctx, "/v1/kv/"+prefix+current, nil, nil)
 }
 
 // syncNode returns the node of a sync policy that the chart wrote, or "". It is in lower case, because node names ignore case.

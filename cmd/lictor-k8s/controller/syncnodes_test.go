@@ -10,31 +10,33 @@ import (
 	"lictor/internal/apiclient"
 )
 
-func TestSyncNodeOfStoredPolicyIsRecorded(t *testing.T) {
+func TestSyncNodeIsRecordedOnce(t *testing.T) {
 	for _, test := range []struct {
-		description, node string
-		want              []string
+		stored, want []string
+		writes       int
 	}{
-		{aclDescription, "k8s-sync", []string{"prod", "k8s-sync"}},
-		{aclDescription, "Prod", []string{"prod"}},
-		{"written by an operator", "k8s-sync", []string{"prod"}},
+		{nil, []string{"prod"}, 1},
+		{[]string{"nodes/k8s-sync"}, []string{"k8s-sync", "prod"}, 1},
+		{[]string{"nodes/k8s-sync", "nodes/prod"}, []string{"k8s-sync", "prod"}, 0},
 	} {
-		written := make(chan string, 2)
+		written := make(chan struct{}, 2)
 		mux := http.NewServeMux()
-		mux.Handle("GET /v1/kv/", http.NotFoundHandler())
-		mux.HandleFunc("PUT /v1/kv/nodes/{node}", func(_ http.ResponseWriter, r *http.Request) { written <- r.PathValue("node") })
-		mux.HandleFunc("GET /v1/acl/policy/name/lictor-sync", func(w http.ResponseWriter, _ *http.Request) {
-			json.NewEncoder(w).Encode(policy{Description: test.description, Rules: `{"session": {"` + test.node + `": {"policy": "write"}}}`})
+		mux.HandleFunc("GET /v1/kv/nodes/", func(w http.ResponseWriter, r *http.Request) {
+			if test.stored == nil {
+				http.NotFound(w, r)
+				return
+			}
+			json.NewEncoder(w).Encode(test.stored)
 		})
+		mux.HandleFunc("PUT /v1/kv/nodes/prod", func(http.ResponseWriter, *http.Request) { written <- struct{}{} })
 		server := httptest.NewServer(mux)
 		defer server.Close()
 		api, err := apiclient.New(apiclient.Config{Address: server.URL})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &controller{config: config{StatefulSet: "lictor"}}
-		nodes, err := c.recordSyncNodes(t.Context(), api, "nodes/", "prod")
-		if err != nil || !slices.Equal(nodes, test.want) || len(written) != len(test.want) {
+		nodes, err := recordSyncNode(t.Context(), api, "nodes/", "prod")
+		if err != nil || !slices.Equal(nodes, test.want) || len(written) != test.writes {
 			t.Errorf("%+v: got %q and %v after %d writes", test, nodes, err, len(written))
 		}
 	}

@@ -115,7 +115,8 @@ func (c *controller) storeCredential(ctx context.Context, p *pass, key, value st
 			return errors.New("it was changed concurrently")
 		}
 		data[key] = []byte(value)
-		return c.fillTokens(data)
+		c.fillTokens(data)
+		return nil
 	})
 	if err == nil {
 		p.credentials = data

@@ -18,7 +18,7 @@ metadata:
   labels: {{ $labels }}
 spec:
   clusterIP: None
-  selector: {{ include "lictor.componentSelector" (list $ "DaemonSet" $name) }}
+  selector: {{ include "lictor.componentLabels" $name }}
   ports:
     - {name: {{ $scheme }}, port: {{ $port }}}
 ---

@@ -28,7 +28,7 @@ metadata:
   labels: {{ $labels }}
 spec:
   clusterIP: None
-  selector: {{ include "lictor.componentSelector" (list $ "Deployment" $name) }}
+  selector: {{ include "lictor.componentLabels" $name }}
   ports:
     - {name: metrics, port: 8080}
 ---

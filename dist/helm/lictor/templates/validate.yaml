@@ -26,17 +26,10 @@
 {{- end }}
 {{- end }}
 {{- if not (include "lictor.external" .) }}
-{{- /* Pods of 0.4.0 have no preStop hook, so they stop without leaving Raft. Under "helm template", lookup is empty and these checks are skipped. */}}
+{{- /* Under "helm template", lookup is empty and this check is skipped. */}}
 {{- $new := int $v.server.replicas }}{{ $old := 0 }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "lictor.name" $) }}
 {{- $old = int .spec.replicas }}
-{{- range untilStep $new $old 1 }}
-{{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" (include "lictor.name" $) .) }}
-{{- if not (first .spec.containers).lifecycle }}
-{{- fail (printf "going from %d to %d servers could lose the quorum: first upgrade the chart with %[1]d servers, and wait for the rollout" $old $new) }}
-{{- end }}
-{{- end }}
-{{- end }}
 {{- end }}
 {{- /* Servers from before a reinstallation may still be Raft peers. With a claim numbered 2N-1, N servers are no majority. */}}
 {{- if eq $old 0 }}
