@@ -52,10 +52,7 @@ func TestGRPC(t *testing.T) {
 		return fmt.Sprintf(`{ Action = "deny", HTTP { PathExact = "/%s%s" } }, { Action = "allow", HTTP { PathPrefix = "/" } }`, grpcService, method)
 	}
 	forEachPair(t, "grpc", func(t *testing.T, m *mesh) {
-		enforced := m.inbound == ""
-		if enforced {
-			m.permit("web", denying("EmptyCall"))
-		}
+		m.permit("web", denying("EmptyCall"))
 		m.startAPI("api", meshapp.StartGRPC(t))
 		addr := m.startWeb().upstream
 		eventually(t, "a call succeeds", func() error { return grpcurl(addr, "UnaryCall", payload("AAAA"), `"body": "AAAA"`) })
@@ -67,9 +64,6 @@ func TestGRPC(t *testing.T) {
 		call, input := openStream(t, addr)
 		must(t, input.Close())
 		expectCleanExit(t, call)
-		if !enforced {
-			return
-		}
 
 		must(t, grpcurl(addr, "EmptyCall", "{}", "Code: PermissionDenied"))
 		call, input = openStream(t, addr)

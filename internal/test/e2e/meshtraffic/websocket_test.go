@@ -13,10 +13,7 @@ import (
 func TestWebSocket(t *testing.T) {
 	const peer = "testdata/websocket_peer.py"
 	forEachPair(t, "http", func(t *testing.T, m *mesh) {
-		enforced := m.inbound == ""
-		if enforced {
-			m.permit("web", denyAdmin)
-		}
+		m.permit("web", denyAdmin)
 		port := testport.Reserve(t)
 		server := start(t, peer, "serve", strconv.Itoa(port))
 		m.startAPI("api", port)
@@ -24,9 +21,6 @@ func TestWebSocket(t *testing.T) {
 		must(t, server.WaitListening(loopback(port)))
 		_, err := command(peer, "echo", url+"/chat").Run()
 		must(t, err)
-		if !enforced {
-			return
-		}
 
 		output, _ := command(peer, "echo", url+"/admin").Run()
 		if !strings.Contains(output, "HTTP 403") {
