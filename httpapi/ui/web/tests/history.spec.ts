@@ -132,7 +132,7 @@ test('an event that disagrees with the status gives no age', async ({ page, open
 
 test('pages work while the history is off', async ({ page, open, agent }) => {
   await register(agent, 'untracked', 'critical');
-  await page.route(historyURL, (route) => route.fulfill({ status: 400, body: 'finalize the upgrade' }));
+  await page.route(historyURL, (route) => route.fulfill({ status: 400, body: 'it is disabled' }));
   for (const path of ['overview', 'services/untracked', 'nodes/untracked-host']) {
     const refused = page.waitForResponse(historyURL);
     await open(`/ui/dc1/${path}`);
@@ -142,7 +142,7 @@ test('pages work while the history is off', async ({ page, open, agent }) => {
     await expect(page.getByRole('alert')).toHaveCount(0);
   }
   await link(page, 'History').click();
-  await expect(page.getByText('The health history is unavailable: finalize the upgrade')).toBeVisible();
+  await expect(page.getByText('The health history is unavailable: it is disabled')).toBeVisible();
   await expect(page.getByRole('alert')).toHaveCount(0);
   await agent.api('PUT', '/v1/catalog/deregister', { Node: 'untracked-host' });
 });

@@ -50,7 +50,7 @@ test('the list describes and sorts keys, and revisions keep their notes', async 
   await agent.api('DELETE', '/v1/kv-history/settings/noted/');
 });
 
-test('older servers still list and filter names', async ({ page, open, agent }) => {
+test('Consul servers still list and filter names', async ({ page, open, agent }) => {
   await putKeys(agent, { 'legacy/db/pool': 'size', 'legacy/db/size': '' });
   for (const status of [404, 501]) {
     await page.route(/\/v1\/kv-(list|search)\//, (route) => route.fulfill({ status, body: 'not supported' }));

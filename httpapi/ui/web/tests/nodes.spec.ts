@@ -98,11 +98,11 @@ test('the node list shows the version of each agent, and the leader', async ({ p
 
   const json = [
     { Name: 'client-1', Status: 1, Tags: { build: '1.16.4:a6d4e2a1' } },
-    { Name: 'server-1', Status: 1, Tags: { build: '1.21.4:ef655cd0' } },
+    { Name: 'server-1', Status: 1, Release: '0.12.0', Tags: { build: '1.21.4:47a1ff99' } },
   ];
   await page.route('**/v1/agent/members?*', (route) => route.fulfill({ json }));
   await open('/ui/dc1/nodes');
   await expect(row('client-1')).toContainText('Consul 1.16.4');
-  await expect(row('server-1')).toContainText('Lictor 0.1.0');
+  await expect(row('server-1')).toContainText('Lictor 0.12.0');
   await agent.api('PUT', '/v1/catalog/deregister', { Node: external });
 });

@@ -72,12 +72,9 @@ test('a quota on everything needs confirmation, and the list names tokens', asyn
     await expect(button(form, 'Save')).toBeEnabled();
     expect(await agent.api('GET', '/v1/operator/quota/everything')).toBeNull();
   }
-  const releases = ['0.2.0', '0.3.0'];
-  await page.route('**/v1/operator/upgrade*', (route) => route.fulfill({ json: { OldestRelease: releases.shift() } }));
   await button(form, 'Save').click();
   await confirm(page, 'Limit every token');
   await expect(page.getByRole('row', { name: /^everything/ })).toContainText('Default for each token');
-  await expect(page.getByRole('main')).toContainText('can no longer be rolled back to 0.2.0');
 
   const { AccessorID } = await agent.api<{ AccessorID: string }>('PUT', '/v1/acl/token', { Description: markup });
   await agent.api('PUT', '/v1/operator/quota/known', { AccessorID, MaxReadRate: 5 });

@@ -73,7 +73,7 @@ test('browse from the live service list to an instance', async ({ page, open, ag
   await expect(page.getByText('Instance not found')).toBeVisible();
 });
 
-test('the service list counts instances, and falls back to checks with older servers', async ({ page, open, agent }) => {
+test('the service list counts instances, and falls back to checks with Consul servers', async ({ page, open, agent }) => {
   for (const [ID, Status] of Object.entries({ a: 'passing', b: 'passing', c: 'critical' })) {
     const Checks = ['first', 'second'].map((Name) => ({ CheckID: ID + Name, Name, ServiceID: ID, Status }));
     await agent.api('PUT', '/v1/catalog/register', {
@@ -140,13 +140,12 @@ test('gateways list their linked services', async ({ page, open, agent }) => {
   await expect(page.getByRole('row', { name: 'edge-db' })).toContainText('1 warning');
 });
 
-test('the list works when servers lack the summary query', async ({ page, open }) => {
-  await page.route('**/v1/internal/ui/services/page*', (route) =>
-    route.fulfill({ status: 501, body: 'unknown query "Summary.Services"' }),
+test('the topology says that it needs Lictor servers', async ({ page, open }) => {
+  await page.route('**/v1/internal/ui/service-topology/**', (route) =>
+    route.fulfill({ status: 501, body: 'the service topology needs Lictor servers' }),
   );
-  await open('/ui/dc1/services');
-  await expect(page.getByRole('note')).toContainText('Upgrade every server');
-  await expect(page.getByRole('link', { name: 'consul', exact: true })).toBeVisible();
+  await open('/ui/dc1/services/consul/topology');
+  await expect(page.getByRole('note')).toContainText('This agent needs Lictor servers to show the topology');
 });
 
 test('dashboard links escape the service name, without ACLs', async ({ page, open }) => {

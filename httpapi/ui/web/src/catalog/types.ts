@@ -90,7 +90,7 @@ export interface ServiceSummary {
   ChecksPassing: number;
   ChecksWarning: number;
   ChecksCritical: number;
-  /** Sent for ?instance-health, except by servers up to 0.2.0. */
+  /** Sent for ?instance-health, except by Consul servers. */
   InstanceHealth?: Record<'Passing' | 'Warning' | 'Critical' | 'Maintenance' | 'Unchecked', number> & {
     MaintenanceReason?: string;
   };

@@ -59,7 +59,7 @@ export function KeyTree({ folder }: { folder: string }) {
   const [text, setText] = useQueryParam('filter');
   const [sort, setSort] = useQueryParam('sort');
   const [expanded, setExpanded] = useState<string[]>([]);
-  // Older servers can neither describe nor search keys.
+  // Consul servers can neither describe nor search keys.
   const [namesOnly, setNamesOnly] = useState(false);
   const { run, error } = useAction();
   const tree = useTree(folder, { filter: namesOnly ? text : '', expanded, sort, namesOnly });

@@ -1,6 +1,6 @@
 import type { Attribution } from './history/api';
 
-/** A row of /v1/kv-list. Older servers give only the Key. */
+/** A row of /v1/kv-list. Consul servers give only the Key. */
 export interface KeyDetails extends Attribution {
   Key: string;
   Size?: number;

@@ -21,7 +21,7 @@ interface View {
   filter: string;
   expanded: string[];
   sort: string;
-  /** Use only the API that older servers have. */
+  /** Use only the API that Consul servers have. */
   namesOnly: boolean;
 }
 

@@ -11,8 +11,7 @@ const shown = 20;
 /** Follows the newest events of the datacenter. Older failures are read less often. */
 export function useRecentHistory() {
   const { data, error } = useQuery<HealthEvent[]>(historyPath, { params: { limit: 100 }, blocking: true });
-  // The filter is for servers up to 0.4.0, which ignore `failing`.
-  const params = { latest: true, failing: true, filter: 'To != passing' };
+  const params = { latest: true, failing: true };
   const failures = useQuery<HealthEvent[]>(historyPath, { params, poll: 15_000 });
   const older = failures.error ? undefined : failures.data;
   return useMemo(() => (data && !error ? toHistory([data, older ?? []]) : undefined), [data, error, older]);

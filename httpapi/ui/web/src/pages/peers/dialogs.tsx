@@ -2,7 +2,6 @@ import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { request } from '../../api/client';
 import { useAction } from '../../api/useAction';
-import { warnIfRollbackEnds } from '../../app/upgrade';
 import { CopyButton } from '../../components/CopyButton';
 import { Dialog } from '../../components/Dialog';
 import { Form, Select, TextField } from '../../components/Form';
@@ -75,9 +74,7 @@ export function TokenDialog(props: Props) {
   const [token, setToken] = useState('');
   async function generate(peer: object) {
     const json = { ...peer, ServerExternalAddresses: addresses.match(/[^\s,]+/g) ?? undefined };
-    const response = await warnIfRollbackEnds(() =>
-      request<{ PeeringToken: string }>('/v1/peering/token', { method: 'POST', json }),
-    );
+    const response = await request<{ PeeringToken: string }>('/v1/peering/token', { method: 'POST', json });
     setToken(response.PeeringToken);
   }
   if (token)
@@ -120,7 +117,7 @@ export function EstablishDialog(props: Props) {
   const [token, setToken] = useState('');
   async function establish(peer: object) {
     const json = { ...peer, PeeringToken: token.replace(/\s/g, '') };
-    await warnIfRollbackEnds(() => request('/v1/peering/establish', { method: 'POST', json }));
+    await request('/v1/peering/establish', { method: 'POST', json });
     toast('Peering established');
     props.onClose();
   }

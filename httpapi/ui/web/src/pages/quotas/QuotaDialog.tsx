@@ -1,7 +1,6 @@
 import { useState } from 'preact/hooks';
 import { request, send } from '../../api/client';
 import { useAction } from '../../api/useAction';
-import { warnIfRollbackEnds } from '../../app/upgrade';
 import { Dialog } from '../../components/Dialog';
 import { Form, Select, TextField } from '../../components/Form';
 import { ErrorNotice } from '../../components/States';
@@ -36,7 +35,7 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
     const json: Quota = { Name: name, Description: description, Mode: mode, [field]: subjects[kind], ...values };
     const hasLimit = Object.values(values).some(Boolean); // the servers refuse a quota without one
     if (hasLimit && !(await confirmScope(json, quota))) return;
-    await warnIfRollbackEnds(() => request(quotaPath(name), { method: 'PUT', json }));
+    await request(quotaPath(name), { method: 'PUT', json });
     toast(`Saved quota ${name}`);
     onSaved();
     onClose();

@@ -17,7 +17,7 @@ const questions: Record<Kind, { title: string; detail: string; action: string }>
   token: {
     title: 'Limit every token?',
     detail:
-      'Without an accessor ID, this quota is a default. It limits every token that has no quota of its own, including management tokens and the anonymous token. With Consul agents or agents before 0.4.0, it also limits their anti-entropy syncs and DNS.',
+      'Without an accessor ID, this quota is a default. It limits every token that has no quota of its own, including management tokens and the anonymous token. With Consul agents, it also limits their anti-entropy syncs and DNS.',
     action: 'Limit every token',
   },
 };

@@ -4,7 +4,7 @@ import { href } from '../../app/router';
 import { SearchTable } from '../../catalog/SearchTable';
 import type { ServiceSummary } from '../../catalog/types';
 import { Empty, QueryState } from '../../components/States';
-import { lacksSummaries, UpgradeNotice } from './OldServers';
+import { ConsulServersNotice, lacksSummaries } from './ConsulServers';
 import { healthColumn, healthRows, serviceStatuses, withInstanceHealth } from './serviceHealth';
 
 /** The services behind an ingress or terminating gateway. */
@@ -14,7 +14,7 @@ export function LinkedServices({ gateway }: { gateway: string }) {
     blocking: true,
   });
   const rows = healthRows(query.data);
-  if (lacksSummaries(query)) return <UpgradeNotice missing="this gateway’s services" />;
+  if (lacksSummaries(query)) return <ConsulServersNotice missing="this gateway’s services" />;
   return (
     <QueryState query={query}>
       {() => (

@@ -19,7 +19,7 @@ type Row = ReturnType<typeof healthRows>[number];
 
 export const serviceStatuses = (row: Row): Status[] => (row.counts.maintenance ? [row.status, 'maintenance'] : [row.status]);
 
-/** Servers up to 0.2.0 count only checks, and the title says so. */
+/** Consul servers count only checks, and the title says so. */
 export const healthColumn = (rows: Row[]) => ({
   title: rows.every((row) => row.InstanceHealth) ? 'Health' : 'Checks',
   sortKey: healthRank,

@@ -31,7 +31,6 @@ export interface Report extends Record<Dimension, Row[]> {
   /** A server with an Error is missing from the sums. */
   Servers: { Name: string; Error?: string }[];
   Total: Row;
-  /** Null if the server that responds is older than 0.6.0. */
   Queued: Backlog[] | null;
   TotalQueued: number;
 }

@@ -15,8 +15,7 @@ const actions: Record<Change['Action'], { title: string; tone: Tone }> = {
 
 const reasons: Record<string, string> = { locked: 'Locked', 'was-locked': 'Was locked', ttl: 'Has or had a TTL' };
 
-/** Servers up to 0.3.0 report only Locked. */
-const liveReason = ({ Live, Locked }: Change) => Live ?? (Locked ? 'locked' : '');
+const liveReason = ({ Live }: Change) => Live ?? '';
 
 const Reason = ({ reason }: { reason: string }) => <Badge tone="warning">{reasons[reason] ?? reason}</Badge>;
 

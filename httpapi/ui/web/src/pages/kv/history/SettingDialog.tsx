@@ -1,7 +1,6 @@
 import { useState } from 'preact/hooks';
 import { request } from '../../../api/client';
 import { useAction } from '../../../api/useAction';
-import { warnIfRollbackEnds } from '../../../app/upgrade';
 import { Dialog } from '../../../components/Dialog';
 import { Form, TextField } from '../../../components/Form';
 import { ErrorNotice } from '../../../components/States';
@@ -48,7 +47,7 @@ export function SettingDialog({ folder, setting, settings, onClose }: Props) {
       MaxAge: limit('MaxAge', age.trim() || undefined),
       MaxBytes: limit('MaxBytes', parseLimit('Total size', size, mebibyte)),
     };
-    await warnIfRollbackEnds(() => request(historyPath('settings', prefix), { method: 'PUT', json }));
+    await request(historyPath('settings', prefix), { method: 'PUT', json });
     toast(`History is on for ${prefix || 'all keys'}`);
     onClose();
   }

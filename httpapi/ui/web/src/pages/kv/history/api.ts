@@ -8,7 +8,7 @@ export interface Setting {
   MaxRevisions: number;
   MaxAge: string;
   MaxBytes: number;
-  /** Evicted counts the revisions that MaxBytes has removed. Older servers report no usage. */
+  /** Evicted counts the revisions that MaxBytes has removed. */
   Usage?: { Bytes: number; Evicted: number; LastEviction: string };
 }
 
@@ -27,7 +27,7 @@ export interface Revision extends Attribution {
   Op: 'set' | 'rollback' | 'initial' | 'delete' | 'expire';
   Value: string | null;
   Flags: string;
-  /** The key's TTL at this revision. Servers up to 0.3.0 do not record it. */
+  /** The key's TTL at this revision. */
   TTL?: string;
   /** The revision recorded whether the key had a TTL. */
   TTLKnown?: boolean;

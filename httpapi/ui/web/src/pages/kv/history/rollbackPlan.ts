@@ -29,7 +29,7 @@ export interface Plan {
   Incomplete: boolean;
 }
 
-/** A page of a plan. Servers up to 0.3.0 report no Skipped, Denied or UnknownTTL keys. */
+/** A page of a plan. Its lists Skipped, Denied and UnknownTTL may be missing if they are empty. */
 type Page = Omit<Plan, 'Skipped' | 'Denied' | 'UnknownTTL'> & Partial<Plan> & { Next: string };
 
 export interface Target {

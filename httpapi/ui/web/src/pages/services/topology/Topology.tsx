@@ -7,7 +7,7 @@ import { summaryCounts, unhealthyFirst, worst, type Counts } from '../../../cata
 import { StatusCounts } from '../../../catalog/Status';
 import { matches, Search } from '../../../components/Form';
 import { Empty, Loading, QueryState } from '../../../components/States';
-import { lacksSummaries, UpgradeNotice } from '../OldServers';
+import { ConsulServersNotice, lacksSummaries } from '../ConsulServers';
 import { EdgeList } from './EdgeList';
 import { edgeKey, fromLocal, location, verdict, type Edge, type EdgeName, type LocalEdge } from './edges';
 import { usePeerEdges } from './peers';
@@ -110,7 +110,7 @@ export function Topology({ kind, ...props }: Props & { kind: string }) {
   });
   // After an error, old rates would pass for current ones.
   const metrics = traffic.error ? undefined : traffic.data;
-  if (lacksSummaries(query)) return <UpgradeNotice missing="the topology" />;
+  if (lacksSummaries(query)) return <ConsulServersNotice missing="the topology" />;
   return (
     <QueryState query={query}>
       {(summary) => (
