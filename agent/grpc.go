@@ -39,7 +39,7 @@ func (a *Agent) openGRPC() error {
 	return nil
 }
 
-// openGRPCPort only warns of an unavailable address: version 0.1.0 did not bind these ports, and its configurations must still start.
+// openGRPCPort only warns of an unavailable address: the agent serves HTTP and DNS without it.
 func (a *Agent) openGRPCPort(key string, number int, addresses []config.Listen) grpcPort {
 	port := grpcPort{number: -1}
 	for _, address := range addresses {

@@ -128,8 +128,8 @@ type CheckTarget struct {
 	AliasNode                      string   `json:",omitempty"`
 	AliasService                   string   `json:",omitempty"`
 	TTL                            Duration `json:",omitzero"`
-	SessionName                    string   `json:",omitempty" msg:"SessionName,omitempty"`          // see SessionChecksFeature
-	SuccessBeforePassing           int      `json:",omitempty" msg:"SuccessBeforePassing,omitempty"` // see ThresholdsFeature
+	SessionName                    string   `json:",omitempty" msg:"SessionName,omitempty"`
+	SuccessBeforePassing           int      `json:",omitempty" msg:"SuccessBeforePassing,omitempty"`
 	FailuresBeforeWarning          int      `json:",omitempty" msg:"FailuresBeforeWarning,omitempty"`
 	FailuresBeforeCritical         int      `json:",omitempty" msg:"FailuresBeforeCritical,omitempty"`
 }

@@ -46,12 +46,12 @@ func (t *CheckTarget) IsNetworkCheck() bool {
 	return false
 }
 
-// HasThresholds reports whether a field of ThresholdsFeature is set.
+// HasThresholds reports whether a status threshold is set.
 func (t *CheckTarget) HasThresholds() bool {
 	return t.SuccessBeforePassing != 0 || t.FailuresBeforeWarning != 0 || t.FailuresBeforeCritical != 0
 }
 
-// DropThresholds clears the fields of ThresholdsFeature.
+// DropThresholds clears the status thresholds.
 func (t *CheckTarget) DropThresholds() {
 	t.SuccessBeforePassing, t.FailuresBeforeWarning, t.FailuresBeforeCritical = 0, 0, 0
 }

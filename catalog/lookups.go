@@ -67,7 +67,7 @@ func (n *NodeServices) MarshalJSON() ([]byte, error) {
 	return json.Marshal((*plain)(n))
 }
 
-// MarshalJSON encodes [] for a node without services, for which servers of Consul and of 0.3.0 send nil.
+// MarshalJSON encodes [] for a node without services, for which Consul servers send nil.
 func (n *NodeServiceList) MarshalJSON() ([]byte, error) {
 	type plain NodeServiceList
 	shown := plain(*n)

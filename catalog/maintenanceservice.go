@@ -26,7 +26,7 @@ const maxReason = 4096
 type Agent struct {
 	Name, ID string
 	Left     bool
-	// AdoptsMaintenance is false for Consul agents and for Lictor 0.1.0 and 0.2.0.
+	// AdoptsMaintenance is false for Consul agents and for unsupported releases.
 	AdoptsMaintenance bool
 }
 

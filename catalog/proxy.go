@@ -16,7 +16,7 @@ type Proxy struct {
 	Expose                 Expose            `json:"Expose" config:"expose"`
 	TransparentProxy       *TransparentProxy `json:"TransparentProxy,omitempty" config:"transparent_proxy"`
 
-	// Version 0.1.0 lacks these fields. They are encoded only when set; see Service.DropUnsupported.
+	// These fields are encoded only when set.
 	MutualTLSMode   string           `json:"MutualTLSMode,omitempty" config:"mutual_tls_mode" msg:"MutualTLSMode,omitempty"`
 	AccessLogs      *AccessLogs      `json:"AccessLogs,omitzero" config:"access_logs" msg:"AccessLogs,omitempty"`
 	EnvoyExtensions []EnvoyExtension `json:"EnvoyExtensions,omitempty" config:"envoy_extensions" msg:"EnvoyExtensions,omitempty"`

@@ -14,7 +14,7 @@ import (
 // disk. Until it has a cluster, it therefore meets only other -dev servers. It also refuses a client agent without a cluster, which
 // could go on to join other servers and tell them of this one.
 
-const notDevRemedy = "a -dev server joins only -dev servers of release 0.11.0 or later: " +
+const notDevRemedy = "a -dev server joins only -dev servers: " +
 	"add -server=false to join as a client agent, or replace -dev with -server and -data-dir"
 
 var (

@@ -24,7 +24,7 @@ import (
 const (
 	duplicateNoticeType = 200 // not a type of serf's, which logs and ignores it
 	duplicateInterval   = 3 * time.Second
-	noticeInterval      = time.Minute // Consul and older agents log a warning for each notice
+	noticeInterval      = time.Minute // Consul logs a warning for each notice
 	duplicateMisses     = 3           // consecutive checks without a response, after which a duplicate has stopped
 )
 

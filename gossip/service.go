@@ -19,7 +19,7 @@ var KeyringMethod = rpc.Method[KeyringRequest, []KeyringResponse]{Name: "Operato
 	Barrier: rpc.WriteBarrier, Class: rpc.ClassOperator}
 
 // PingServersMethod reports whether a server reaches a third server by LAN gossip. Its argument is the node name of the calling
-// server. Releases before 0.5.0 lack it.
+// server.
 var PingServersMethod = rpc.Method[string, bool]{Name: "Gossip.PingServers", AnyServer: true, Idempotent: true, ServersOnly: true,
 	ReadOnly: true, BeforeRestore: true}
 

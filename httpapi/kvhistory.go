@@ -12,7 +12,7 @@ import (
 	"lictor/kv/revision"
 )
 
-// kvHistoryHandler serves KV history. Writes are under /v1/kv-history: under /v1/kv, an older agent would ignore their
+// kvHistoryHandler serves KV history. Writes are under /v1/kv-history: under /v1/kv, a Consul agent would ignore their
 // parameters and overwrite or delete the key.
 type kvHistoryHandler struct{ *Server }
 

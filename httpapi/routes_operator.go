@@ -37,7 +37,7 @@ func statusRoutes(s *Server) []route {
 			Params: []spec.Param{
 				spec.String("format", "`lictor` (the default), or `consul` for a snapshot that Consul 1.21 can restore."),
 				spec.String("consul-version", "With `format=consul`, the version to export for, such as `1.16.4`. "+
-					"Check that `X-Lictor-Snapshot-Consul-Version` is set: older agents ignore the parameter."),
+					"Check that `X-Lictor-Snapshot-Consul-Version` is set: Consul ignores the parameter."),
 			},
 			Response: spec.Media("application/x-gzip"),
 		}), bind(put, snapshot.restore, spec.Operation{
@@ -227,7 +227,7 @@ func operatorRoutes(s *Server) []route {
 		})),
 		on("/v1/operator/gateway-federation/enable", bind(post, h.enableGatewayFederation, spec.Operation{
 			Summary: "Let `connect.enable_mesh_gateway_wan_federation` take effect in a datacenter that was not founded with it. " +
-				"This [ends rollback](../operations/upgrade.md#what-ends-rollback) to 0.9.0. Returns 400 if a server is down, is not upgraded or lacks the key.",
+				"Returns 400 if a server is down or lacks the key.",
 			Permission: "`operator:write`.",
 			Features:   spec.Datacenter,
 			Response:   true,

@@ -7,8 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An extension is a list of words in a Raft message field that Raft ignores. Its presence shows that the sender has a fence. A
-// legacy server puts its address in these fields and never reads them.
+// An extension is a list of words in a Raft message field that Raft ignores. A server of 0.12.0 grants no lease without it.
 //
 //	"lictor1" [" " word]...
 //
@@ -32,7 +31,7 @@ func extension(words ...string) []byte {
 	return field
 }
 
-// parseExtension returns false for a field written by a legacy server.
+// parseExtension returns false for a field without an extension.
 func parseExtension(field []byte) (words []string, ok bool) {
 	rest, ok := bytes.CutPrefix(field, []byte(extensionPrefix))
 	if !ok || len(rest) > 0 && rest[0] != ' ' {

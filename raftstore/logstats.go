@@ -19,7 +19,7 @@ type LogStats struct {
 	Cluster     string // cluster ID; "" if unknown
 	LastDigest  string // of the entry at LastIndex, set only while Cluster is ""
 	Resyncing   bool   // the server has discarded its log and has not caught up
-	Stalled     bool   // see the Phase of that name; false from releases before 0.4.0
+	Stalled     bool   // see the Phase of that name
 }
 
 // A Member is a server as seen in the gossip pool.

@@ -89,7 +89,7 @@ func (o *stagedOrigin) newRecord(current *state.Tx, leader string) string {
 	return r.name()
 }
 
-// An Origin says where a cluster's data comes from. It omits restores by releases before 0.7.0, and imports from Consul.
+// An Origin says where a cluster's data comes from. It omits imports from Consul, and restores that old data has no record of.
 type Origin struct {
 	Cluster   string     // this cluster's ID
 	Ancestors []Ancestor `msg:"Ancestors,allownil"` // oldest first: the data began in the first, or else in this cluster

@@ -75,7 +75,7 @@ func (v peerView) reported(id string) (reason string) {
 		switch r := h.report.Degraded[id]; {
 		case r != "":
 			majority, reason = majority+1, max(reason, r)
-		case h.failures > 0 || h.report.CanLead || len(h.report.Healthy) > 0: // releases before 0.5.0 report nothing
+		case h.failures > 0 || h.report.CanLead || len(h.report.Healthy) > 0: // a server that has not been probed yet reports nothing
 			majority--
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 //go:generate go tool msgp -o probe_gen.go -tests=false -io=false
 
-// ProbeMethod tests whether a server can be reached, and returns its view of the other servers. Releases before 0.5.0 lack it.
+// ProbeMethod tests whether a server can be reached, and returns its view of the other servers.
 var ProbeMethod = rpc.Method[ProbeRequest, ProbeReport]{Name: "Raft.Probe", AnyServer: true, Idempotent: true, ServersOnly: true,
 	ReadOnly: true, BeforeRestore: true}
 
@@ -26,7 +26,7 @@ type ProbeReport struct {
 	CanLead  bool              // the disk is fast and the server is not resyncing
 	Healthy  []string          `msg:"Healthy,allownil"`  // IDs of the servers that respond promptly to this one, and can lead
 	Degraded map[string]string `msg:"Degraded,allownil"` // by ID: why this server's probes of another one fail
-	Time     int64             // the server's clock in Unix milliseconds; 0 from releases before 0.11.0
+	Time     int64             // the server's clock in Unix milliseconds
 	Padding  []byte            `msg:"Padding,allownil"`
 }
 

@@ -20,7 +20,7 @@ func (l *Loop) findCopies(ctx context.Context) (copies []clusterCopy) {
 		return nil
 	}
 	servers := slices.DeleteFunc(l.cfg.Pool.Servers(), func(m gossip.Member) bool { return m.Status != gossip.StatusAlive || m.Meta.ClusterID != current })
-	origins, _ := fanout.Call(servers, func(m gossip.Member) (origin raftstore.Origin, err error) { // releases before 0.7.0 lack the method
+	origins, _ := fanout.Call(servers, func(m gossip.Member) (origin raftstore.Origin, err error) {
 		err = l.call(ctx, m, raftstore.OriginMethod.Name, &origin)
 		return origin, err
 	})

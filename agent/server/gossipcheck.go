@@ -56,7 +56,7 @@ func (rc *reconciler) canJudgeMembers(ctx context.Context, voters []gossip.Membe
 	return false
 }
 
-// isResponse reports whether the server has responded to an RPC, which includes an older release's refusal of the method.
+// isResponse reports whether the server has responded to an RPC, which includes a refusal.
 func isResponse(err error) bool {
 	var broken *rpc.ConnError
 	return !router.IsCanceled(err) && !errors.As(err, &broken)

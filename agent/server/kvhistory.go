@@ -25,7 +25,7 @@ func attributed(ctx context.Context, s *Server, az acl.Authorizer, h rpc.Header)
 		return ctx
 	}
 	origin := state.Origin{Accessor: az.Accessor()}
-	if raftstore.RequiredFeatures.Get(db.ReadUnwatched(), history.UndoFeature) != nil { // older servers would not store them
+	if raftstore.RequiredFeatures.Get(db.ReadUnwatched(), history.UndoFeature) != nil { // that row turns them on
 		origin.Author, origin.Note = revision.Shorten(acl.Describe(az).Description), revision.Shorten(h.Note)
 	}
 	return state.WithOrigin(ctx, origin)

@@ -37,8 +37,7 @@ func (s *services) caRootsWithOrigin(tx *state.Tx, az acl.Authorizer, q *struct{
 }
 
 func (s *Server) newOriginGuard(node *raftstore.Node) *replicator.Guard {
-	return &replicator.Guard{Log: node, Retired: s.isRetiredSource, Logger: s.Log.With("module", "agent.server.replication"),
-		Enabled: func(tx *state.Tx) bool { return raftstore.FinalizedFor(tx, raftstore.BaseRelease) }}
+	return &replicator.Guard{Log: node, Retired: s.isRetiredSource, Logger: s.Log.With("module", "agent.server.replication")}
 }
 
 // isRetiredSource implements replicator.Guard.Retired. Most servers must agree, or the election of one misconfigured server would

@@ -24,7 +24,7 @@ func (p prober) send(ctx context.Context, id, address string, request *raftstore
 	case err == nil:
 		err = rpc.Decode(reply, &report)
 	case ctx.Err() == nil && !errors.As(err, &broken) && !errors.Is(err, context.DeadlineExceeded):
-		err = nil // the server responded, but runs an older release or is shedding load
+		err = nil // the server responded, but is shedding load
 	}
 	return report, router.ExplainDialError(err)
 }

@@ -28,7 +28,7 @@ type Register struct {
 	// that it has there in the catalog. The leader clears this field before it logs the command.
 	TagsFrom string `msg:"TagsFrom,omitempty"`
 
-	// The leader sets the remaining fields, which need RulesFeature.
+	// The leader sets the remaining fields.
 
 	// Takeover lets the instance replace one at another address, if this critical check of that instance has not changed since.
 	Takeover *CheckVersion `msg:"Takeover,omitempty"`

@@ -60,7 +60,7 @@ func (r *Reporter) Run(ctx context.Context) {
 func (r *Reporter) report(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lostAfter)
 	defer cancel()
-	// The leader notices a missing report, and one of release 0.3.0 lacks the method.
+	// The leader notices a missing report.
 	_, _ = ReportMethod.Call(ctx, r.caller, rpc.Header{}, &Report{Agent: r.node, Epoch: r.epoch.Load()})
 }
 

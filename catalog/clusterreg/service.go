@@ -27,11 +27,10 @@ type Deregister struct{ ServiceID, CheckID string }
 // Heartbeat sets the status and output of a TTL check and restarts its TTL.
 type Heartbeat struct {
 	CheckID, Status, Output string
-	Agent                   string // node name of the agent that received it; "" from release 0.3.0
+	Agent                   string // node name of the agent that received it
 }
 
-// statusUnchanged in a Heartbeat restarts the TTL and ends the deregistration countdown, but keeps the status and output. Servers
-// before release 0.5.0 reject it.
+// statusUnchanged in a Heartbeat restarts the TTL and ends the deregistration countdown, but keeps the status and output.
 const statusUnchanged = "unchanged"
 
 // A Service serves the RPCs and queries of cluster registration on a server.

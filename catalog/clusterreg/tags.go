@@ -17,7 +17,6 @@ import (
 // leaves the catalog's tags alone, and a changed registration writes its own.
 type Digest struct{ ServiceID, Digest string }
 
-// digests needs RulesFeature.
 var digests = state.NewTable("cluster-digests", func(d *Digest) string { return key(d.ServiceID) })
 
 // prepareTags sets the digest of a registration with EnableTagOverride, and resolves TagsFrom.

@@ -10,8 +10,8 @@ import (
 // Set is the command that creates or replaces a query. The leader assigns the ID beforehand.
 type Set struct {
 	Query Query
-	// Conditions is set by the leader once ConditionsFeature is required. Without it, Apply rejects a template that uses
-	// conditions, as releases up to 0.3.0 do: their leaders log such templates.
+	// Conditions is set by the leader for a template that uses conditions. Without it, Apply rejects such a template, because
+	// old logs have entries that failed this way.
 	Conditions bool `msg:"Conditions,omitempty"`
 }
 

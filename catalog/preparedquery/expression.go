@@ -17,7 +17,7 @@ type scope struct {
 	segment              string
 	matches              []string
 	remaining            int  // bytes that expressions may still produce
-	usedConditions       bool // an expression needs ConditionsFeature
+	usedConditions       bool // an expression has a condition, an operator or a literal
 }
 
 // basicExpression matches the expressions that need no server feature, from after ${. It must never change: see Set.Conditions.

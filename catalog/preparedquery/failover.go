@@ -31,7 +31,7 @@ type FailoverRequest struct {
 	Execute Execute
 	Token   string
 	Limit   int // maximum number of instances; 0 or less means all
-	// ReadOptions apply to the failover datacenters. Releases up to 0.6.0 neither send nor read them, which means the default mode.
+	// ReadOptions apply to the failover datacenters.
 	state.ReadOptions
 }
 

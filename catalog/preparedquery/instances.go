@@ -16,7 +16,7 @@ import (
 //go:generate go tool msgp -o instances_gen.go -tests=false -io=false
 
 // InstancesQuery and OriginQuery split ExecuteQuery into the part that all agents share, which is an incremental list, and the part
-// that depends on the caller's position. Consul servers and servers up to 0.4.0 lack them. See Executor.
+// that depends on the caller's position. Consul servers lack them. See Executor.
 var (
 	InstancesQuery = rpc.Query[Instances, catalog.Listing[*Row]]{Name: "PreparedQuery.Instances"}
 	OriginQuery    = rpc.Query[Execute, Origin]{Name: "PreparedQuery.Origin"}

@@ -138,10 +138,10 @@ type Response struct {
 	PeerName string `msg:"PeerName,omitempty"` // replaces Datacenter for imported instances
 
 	// Ranks has a number for each of Nodes if they are sorted. It starts at 1 and is equal for instances at an equal or unknown
-	// distance. Consul servers and servers up to 0.3.0 send none.
+	// distance. Consul servers send none.
 	Ranks []int `json:"-" msg:"Ranks,omitempty"`
 
 	// Outage is the error of a failover target if all that were tried were unavailable. Nodes is then empty, but instances may
-	// exist. It is not an RPC error, because the HTTP API returns the result. Consul servers and servers up to 0.6.0 send none.
+	// exist. It is not an RPC error, because the HTTP API returns the result. Consul servers send none.
 	Outage string `json:"-" msg:"Outage,omitempty"`
 }

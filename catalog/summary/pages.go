@@ -8,8 +8,8 @@ import (
 //msgp:ignore ServicePage
 //go:generate go tool msgp -o pages_gen.go -tests=false -io=false
 
-// The paged queries. They remove what the token may not read before they search, count and page. Consul servers and those up to
-// 0.4.0 lack them; an agent then gets the same results from PageNodes and DetailsOf.
+// The paged queries. They remove what the token may not read before they search, count and page. Consul servers lack them;
+// an agent then gets the same results from PageNodes and DetailsOf.
 var (
 	NodePageQuery = rpc.Query[PageRequest, NodePage]{Name: "Summary.NodePage", Feature: "the paged list of nodes"}
 	DetailsQuery  = rpc.Query[DetailsRequest, Details]{Name: "Summary.Details", Feature: "the paged lists of a service"}

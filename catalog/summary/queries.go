@@ -51,7 +51,7 @@ type ServicesRequest struct {
 	Peer   string // only instances imported from this peer
 
 	InstanceHealth bool `msg:"InstanceHealth,omitempty"` // set Summary.InstanceHealth
-	OmitNodes      bool `msg:"OmitNodes,omitempty"`      // leave Summary.Nodes nil, and follow only the content; servers up to 0.4.0 ignore it
+	OmitNodes      bool `msg:"OmitNodes,omitempty"`      // leave Summary.Nodes nil, and follow only the content
 }
 
 // A Summary aggregates the instances of a service. Check counts include node checks and the checks of sidecar proxies.
@@ -71,7 +71,7 @@ type Summary struct {
 	TransparentProxy bool // the service has sidecar proxies, all registered in transparent mode
 	ConnectNative    bool
 
-	// InstanceHealth is set only on request, and never by servers up to 0.2.0.
+	// InstanceHealth is set only on request.
 	InstanceHealth *InstanceHealth `json:",omitempty" msg:"InstanceHealth,omitempty"`
 }
 
@@ -128,7 +128,7 @@ type GatewayTarget struct {
 
 // An OverviewRequest selects how much an Overview distinguishes.
 type OverviewRequest struct {
-	Totals bool // one count of all instances, and no checks; Consul servers and those up to 0.4.0 ignore it
+	Totals bool // one count of all instances, and no checks; Consul servers ignore it
 }
 
 // An Overview counts nodes, instances by service name and checks by check name.

@@ -35,7 +35,7 @@ func PageServices(w *fairqueue.Work, all []*ListedService, kinds string, q *Page
 	page.Services, page.PageCounts, err = servicePager.page(w, rows, q)
 	for i, s := range page.Services {
 		page.Services[i] = new(*s)
-		page.Services[i].Nodes = nil // servers up to 0.4.0 ignore OmitNodes
+		page.Services[i].Nodes = nil // Consul servers ignore OmitNodes
 	}
 	return page, err
 }

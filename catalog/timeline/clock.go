@@ -6,6 +6,7 @@ import (
 	"lictor/raftstore"
 )
 
+// clockRelease is the finalization from which log entries may set the time of events back.
 const clockRelease = "0.4.0"
 
 // maxClockSkew is how far the leader's clock can be behind the last event without making the time go back. It covers the usual

@@ -37,7 +37,7 @@ type Prune struct {
 	Before int64 // Unix nanoseconds
 	From   uint64
 	Limit  int
-	// Through is the last sequence number to remove, or 0 for no limit. It needs ClockFeature.
+	// Through is the last sequence number to remove, or 0 for no limit.
 	Through uint64 `msg:"Through,omitempty"`
 }
 

@@ -5,6 +5,7 @@ import (
 	"lictor/raftstore"
 )
 
+// evictionRelease is the finalization from which log entries mark events.
 const evictionRelease = "0.4.0"
 
 // pastShare is the reciprocal of the share of a group that its past events may keep at the expense of its current ones. A service with
@@ -19,7 +20,7 @@ func (w *writer) limitBytes() {
 }
 
 // nextToEvict chooses an event of the largest group: the oldest of its longest series, or else its oldest. If that is a current event,
-// the group's past events go first, and then those of dispensable groups. Before EvictionFeature no event is marked as current.
+// the group's past events go first, and then those of dispensable groups. In old logs, before the finalization for evictionRelease, no event is marked as current.
 func (w *writer) nextToEvict() *record {
 	largest := groups.Last(w.tx, bySize)
 	if longest := longSeriesTable.LastOf(w.tx, bySize, largest.Key); longest != nil {
@@ -51,7 +52,7 @@ func (w *writer) evict(r *record) {
 	w.Evicted++
 }
 
-// startMarking marks the existing events and groups, the first time that it is called with EvictionFeature.
+// startMarking marks the existing events and groups, the first time that it is called after that finalization.
 func (w *writer) startMarking() {
 	if w.Marked || !raftstore.FinalizedFor(w.tx, evictionRelease) {
 		return

@@ -29,9 +29,9 @@ type Request struct {
 	Filter string
 	// Latest selects only the event that gave each existing check its status.
 	Latest bool
-	// Failing restricts Latest to the checks that are critical or warning. Servers up to 0.4.0 ignore it.
+	// Failing restricts Latest to the checks that are critical or warning.
 	Failing bool `msg:"Failing,omitempty"`
-	// On restricts Latest with Service to the instances on these nodes. Servers up to 0.4.0 ignore it.
+	// On restricts Latest with Service to the instances on these nodes.
 	On catalog.List `msg:"On,omitempty"`
 	// Limit is the size of the page. 0 means DefaultLimit, or with Latest no limit.
 	Limit int

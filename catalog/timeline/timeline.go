@@ -31,7 +31,7 @@ type Status struct {
 	Bytes    int64
 	// SteppedBack is the sequence number of the last event whose time went back, or 0. From that event on, times never decrease.
 	SteppedBack uint64 `msg:"SteppedBack,omitempty"`
-	// Marked reports that record.Current, group.CurrentBytes and group.GoneAt are maintained. It needs EvictionFeature.
+	// Marked reports that record.Current, group.CurrentBytes and group.GoneAt are maintained.
 	Marked bool `msg:"Marked,omitempty"`
 }
 

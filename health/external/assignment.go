@@ -35,8 +35,7 @@ type placement struct {
 	refused bool
 }
 
-// place returns the placement of a check: the first server in order of preference that has not refused its target. A 0.3.0 server
-// runs only the checks for which it is the first choice, so it is never a later one.
+// place returns the placement of a check: the first server in order of preference that has not refused its target.
 func (a *Assignment) place(key string) placement {
 	var p placement
 	for left := a.Servers; len(left) > 0; {
@@ -46,10 +45,7 @@ func (a *Assignment) place(key string) placement {
 			p.owner = id
 			return p
 		}
-		left = slices.DeleteFunc(slices.Clone(left), func(other string) bool {
-			_, takesOver := a.Refused[other]
-			return other == id || !takesOver
-		})
+		left = slices.DeleteFunc(slices.Clone(left), func(other string) bool { return other == id })
 	}
 	if len(p.runners) > 0 {
 		p.owner, p.refused = p.runners[0], true

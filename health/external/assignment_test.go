@@ -19,10 +19,7 @@ func TestPlacement(t *testing.T) {
 		refused map[string][]uint64
 		want    placement
 	}{
-		"a 0.3.0 leader":           {nil, placement{order[:1], first, false}},
-		"a 0.3.0 first choice":     {map[string][]uint64{second: refusal, third: nil}, placement{order[:1], first, false}},
 		"one refusal":              {map[string][]uint64{first: refusal, second: nil, third: nil}, placement{order[:2], second, false}},
-		"a 0.3.0 second choice":    {map[string][]uint64{first: refusal, third: nil}, placement{[]string{first, third}, third, false}},
 		"every server refuses":     {map[string][]uint64{first: refusal, second: refusal, third: refusal}, placement{order, first, true}},
 		"another check is refused": {map[string][]uint64{first: {hash("other")}, second: nil}, placement{order[:1], first, false}},
 	} {

@@ -47,8 +47,7 @@ type Lease struct {
 	Name     string
 	Checks   int // how many it runs now
 
-	// A 0.3.0 server neither sets nor reads these fields.
-	TakesOver bool     `json:"-"`                        // the server runs checks that others have refused
+	TakesOver bool     `json:"-"`                        // always true; a leader of 0.12.0 reads it
 	Refused   []uint64 `json:"-" msg:"Refused,allownil"` // the sorted hashes of the checks whose targets its allow list refuses
 	Verify    bool     `json:"-"`                        // the leader must confirm with a quorum that it is not cut off
 	Withdraw  bool     `json:"-"`                        // the server gives up its lease
@@ -57,7 +56,7 @@ type Lease struct {
 // An Assignment lists the IDs of the servers that share the checks, in order. It is empty until a new leader has settled.
 type Assignment struct {
 	Servers []string `msg:"Servers,allownil"`
-	// Refused has the Lease.Refused of each server that set Lease.TakesOver. A 0.3.0 leader sends neither this nor Index.
+	// Refused has the Lease.Refused of each server.
 	Refused map[string]Refusals `msg:"Refused,allownil"`
 	Index   uint64              // the leader's lastChange
 }
@@ -74,7 +73,6 @@ type Report struct {
 }
 
 // Status is the response of /v1/operator/server-checks.
-// Warnings is nil from a 0.3.0 leader.
 type Status struct {
 	Servers    []Lease  `msg:"Servers,allownil"`
 	Checks     int      // network checks that the servers are to run
@@ -174,9 +172,7 @@ func (c *Coordinator) assignment() *Assignment {
 	}
 	a := &Assignment{Servers: slices.Sorted(maps.Keys(c.leases)), Refused: map[string]Refusals{}}
 	for id, l := range c.leases {
-		if l.TakesOver {
-			a.Refused[id] = Refusals{l.Refused}
-		}
+		a.Refused[id] = Refusals{l.Refused}
 	}
 	return a
 }

@@ -142,7 +142,7 @@ func (r *Runner) withdraw(ctx context.Context) {
 	r.Log.Warn("giving external checks to the other servers, because this server does not follow the Raft log: check its disk and network",
 		"checks", r.checks.len())
 	r.assign(Assignment{})
-	// This is sent only once, because a 0.3.0 leader takes it for a renewal. If it fails, the lease expires.
+	// If this fails, the lease expires.
 	_, _ = call(ctx, r.Caller, RenewMethod, &Lease{ServerID: r.ServerID, Name: r.ServerName, Withdraw: true})
 }
 

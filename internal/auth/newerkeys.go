@@ -12,7 +12,7 @@ import (
 var unsupportedKeys = []string{"OIDCClientAssertion", "OIDCPostLogoutRedirectURIs", "OIDCLogoutURL"}
 
 // DropUnsetNewerKeys removes the unset keys that Consul added after 1.21 from an auth method's configuration. They must
-// not be stored, because servers of Lictor 0.2.0 and Consul 1.21 refuse every login to a method that has them.
+// not be stored, because servers of Consul 1.21 refuse every login to a method that has them.
 func DropUnsetNewerKeys(config []byte) []byte {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(config, &fields) != nil {

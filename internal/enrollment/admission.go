@@ -52,7 +52,7 @@ func (r *Request) isRenewal(tx *state.Tx) bool {
 	return h != nil && aclstore.FindSecret(tx, r.AgentToken) != nil && h.TokenHash == hash(r.AgentToken)
 }
 
-// reportsUse reports whether the request is a renewal that says which certificate the agent uses. Those of 0.6.0 do not.
+// reportsUse reports whether the request is a renewal that says which certificate the agent uses.
 func (a *admission) reportsUse() bool {
 	return a.credential == byAgentToken && a.request.Revision != ""
 }
@@ -104,7 +104,7 @@ func (a *admission) renew() (*Host, error) {
 			"stop the copy, delete its data directory and join it under another name", h.Node, a.member.Addr)
 	case a.address == "":
 	case a.reportsUse() && h.Address == advertised: // it has several addresses
-	case !a.reportsUse() && elsewhere: // behind NAT, or a load balancer that 0.6.0 does not report
+	case !a.reportsUse() && elsewhere: // behind NAT or a load balancer
 	default:
 		h.Address = a.address
 	}

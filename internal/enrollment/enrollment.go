@@ -87,7 +87,6 @@ type Cluster struct {
 }
 
 // A Host is an enrolled agent.
-// For a host that runs 0.6.0, Revision is that of the last certificate issued.
 type Host struct {
 	Node          string
 	Role          string        // `server` or `client`
@@ -102,7 +101,7 @@ type Host struct {
 	Revision      string        // of the CA when it issued the certificate that the host uses
 	NotAfter      acl.Timestamp // when that certificate expires
 	Renewed       bool          `json:"-"`                        // it has used its agent token, so it received the response to its join
-	NodeID        string        `json:"-" msg:"NodeID,omitempty"` // as its agent last reported it; empty before 0.7.0 is finalized
+	NodeID        string        `json:"-" msg:"NodeID,omitempty"` // as its agent last reported it; empty until then
 	Left          bool          `json:"-" msg:"Left,omitempty"`   // see RecordLeaves
 }
 

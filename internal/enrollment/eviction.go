@@ -16,7 +16,7 @@ import (
 )
 
 // Raft, gossip and the catalog know an agent by its node name and node ID, not by its token. So a removal has a second row, the
-// eviction, with the key "node/ID/NAME" and the same Time. Release 0.6.0 stores that row like any other, but does not act on it.
+// eviction, with the key "node/ID/NAME" and the same Time.
 const evictionPrefix = "node/"
 
 const (
@@ -143,7 +143,7 @@ func (s *Service) awaitEvictions(ctx context.Context) error {
 			return nil
 		}
 		if time.Since(start) >= evictionWait || retry.Sleep(ctx, hostsPoll) != nil {
-			return rpc.Errorf(rpc.Conflict, "these removed hosts would receive the new key from agents that are not enrolled or older than 0.7.0: %s. "+
+			return rpc.Errorf(rpc.Conflict, "these removed hosts would receive the new key from agents that are not enrolled: %s. "+
 				"Stop them, and try again", listNames(alive))
 		}
 	}

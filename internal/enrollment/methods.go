@@ -41,8 +41,8 @@ type Request struct {
 	Address    string // the advertised IP address, if it is known
 	HTTPSPort  int    // for Prometheus; 0 or less if HTTPS is off
 	CSR        string // see NewKey; only its public key is used
-	NodeID     string `msg:"NodeID,omitempty"`   // empty before the agent has started, and from 0.6.0
-	Revision   string `msg:"Revision,omitempty"` // of the response that the agent uses; empty before it has one, and from 0.6.0
+	NodeID     string `msg:"NodeID,omitempty"`   // empty before the agent has started
+	Revision   string `msg:"Revision,omitempty"` // of the response that the agent uses; empty before it has one
 	Proxied    bool   `msg:"Proxied,omitempty"`  // not sent to a server's own address, so the source may be a load balancer
 
 	AgentToken  string

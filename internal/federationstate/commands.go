@@ -53,7 +53,7 @@ func incomplete(e *catalog.Entry) bool {
 	return e == nil || e.Node == nil || e.Service == nil || slices.Contains(e.Checks, nil)
 }
 
-// Change deletes and then stores federation states. Write it only if Enabled, because older servers cannot read it.
+// Change deletes and then stores federation states. Write it only if Enabled.
 type Change struct {
 	// Upserts get their CreateIndex and ModifyIndex here. A PrimaryModifyIndex of 0, as in the primary datacenter, becomes the ModifyIndex.
 	Upserts []*State

@@ -11,7 +11,7 @@ import (
 	"lictor/internal/state"
 )
 
-// ListQuery returns all peerings as a JSON array, the form that 0.1.0 uses too. It requires peering:read.
+// ListQuery returns all peerings as a JSON array. It requires peering:read.
 var ListQuery = rpc.Query[struct{}, configentry.Document]{Name: "Peering.List", Feature: "managing peerings through a Lictor agent"}
 
 // ExportedQuery lists the services exported to the named peer. Without mesh:write, it omits those that the token may not read.

@@ -59,7 +59,7 @@ func probeDefault(ctx context.Context, cl *apiclient.Client, target string) (str
 	case reported != "":
 		return reported, nil
 	case strings.HasPrefix(verdict.Reason, "Matched"):
-		// With Consul and with Lictor up to 0.3.0, only Reason shows that a wildcard intention decided.
+		// With Consul, only Reason shows that a wildcard intention decided.
 		return "", nil
 	case verdict.Authorized:
 		return configentry.Allow, nil

@@ -17,7 +17,7 @@ func (p *proxy) observeSettings(s *Settings) (observe.Settings, error) {
 	if p.Static != nil {
 		return observe.Settings{}, nil
 	}
-	// Consul and releases up to 0.3.0 omit AccessLogs from the registration, also those that they merged from proxy-defaults.
+	// Consul omits AccessLogs from the registration, also those that it merged from proxy-defaults.
 	defaults, err := query[struct{ AccessLogs catalog.AccessLogs }]{path: "/v1/config/proxy-defaults/global", optional: true}.latest(p.watches)
 	if errors.Is(err, errLoading) {
 		return observe.Settings{}, err

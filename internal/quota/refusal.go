@@ -7,7 +7,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A Refusal is the error for a request that exceeds a quota. Release 0.3.0 recognizes it by its code and text, so neither may change.
+// A Refusal is the error for a request that exceeds a quota. Behind a Consul agent only its text identifies it, so that must not change.
 type Refusal struct {
 	Quota  string
 	Detail string

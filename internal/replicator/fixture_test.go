@@ -79,7 +79,7 @@ func withPair(t *testing.T, test func(p *pair)) {
 		kinds := []Kind[string]{p.kind(policies), p.kind(tokens)}
 		p.server = &Primary[string]{Log: p.primary, Kinds: kinds, CheckAuthorizer: func(string) error { return nil }}
 		p.server.Origin = func(*state.Tx) (o *Origin) { p.locked(func() { o = p.origin }); return o }
-		p.guard = &Guard{Log: p.secondary, Logger: slog.New(slog.DiscardHandler), Enabled: func(*state.Tx) bool { return true }}
+		p.guard = &Guard{Log: p.secondary, Logger: slog.New(slog.DiscardHandler)}
 		p.replicator = &Replicator[string]{Log: p.secondary, Kinds: kinds, Caller: p, Logger: slog.New(slog.DiscardHandler),
 			Header: func() (h rpc.Header) { p.locked(func() { h.Token = p.token }); return h }}
 		p.replicator.CheckOrigin = func(ctx context.Context, o *Origin) error { return p.guard.Check(ctx, primarySource, o) }

@@ -21,8 +21,6 @@ var AcceptMethod = rpc.Method[AcceptRequest, Accepted]{Name: "Replica.AcceptSour
 // rebuilt empty. It runs on the leader. All exported fields are required.
 type Guard struct {
 	Log state.Log
-	// Enabled reports whether SetOrigins may be written. Until then no origin is recorded, so nothing is stopped.
-	Enabled func(tx *state.Tx) bool
 	// Retired reports whether the configuration no longer has a source.
 	Retired func(ctx context.Context, s Source) bool
 	Logger  *slog.Logger
@@ -47,7 +45,7 @@ func (g *Guard) Check(ctx context.Context, s Source, origin *Origin) error {
 	switch {
 	case origin == nil && before != nil:
 		_, err = g.Log.Apply(ctx, &SetOrigins{Deleted: []Source{s}})
-	case origin != nil && (before == nil || before.Origin.Cluster != origin.Cluster) && g.Enabled(tx):
+	case origin != nil && (before == nil || before.Origin.Cluster != origin.Cluster):
 		_, err = g.Log.Apply(ctx, &SetOrigins{Set: []SourceOrigin{{s, *origin}}})
 	}
 	if err != nil {

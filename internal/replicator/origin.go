@@ -5,7 +5,7 @@ import "lictor/internal/state"
 //go:generate go tool msgp -o origin_gen.go -tests=false -io=false
 
 // An Origin identifies the cluster in which a state's data began. A source sends it with its data, from the same transaction.
-// Consul and releases before 0.7.0 send none.
+// Consul sends none.
 type Origin struct {
 	Cluster string // "" until a new cluster has an ID
 	// Restored means that the data comes from a snapshot. Unknown means that the restore left no record, as with an import from
@@ -44,7 +44,7 @@ var origins = state.NewTable("replication-origins", func(r *SourceOrigin) string
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{origins} }
 
-// SetOrigins is the command that records and deletes the origins of sources. It requires that 0.7.0 is finalized.
+// SetOrigins is the command that records and deletes the origins of sources.
 type SetOrigins struct {
 	Set     []SourceOrigin `msg:"Set,allownil"`
 	Deleted []Source       `msg:"Deleted,allownil"`

@@ -90,13 +90,12 @@ func CodeOf(err error) Code {
 	return Internal
 }
 
-// Unknown returns the error for a name that this release does not serve. what is a noun such as "method" or "query". Releases up
-// to 0.3.0 recognize the error by its first word.
+// Unknown returns the error for a name that this release does not serve. what is a noun such as "method" or "query".
 func Unknown(what, name string) error {
 	return reason.With(Errorf(NotImplemented, "unknown %s %q", what, name), reason.UnknownMethod)
 }
 
-// IsUnknown reports whether a server lacks the method or query, because it runs an older release.
+// IsUnknown reports whether a server lacks the method or query, because it runs the previous release.
 func IsUnknown(err error) bool {
 	return reason.Is(err, reason.UnknownMethod) && CodeOf(err) == NotImplemented
 }

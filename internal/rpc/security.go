@@ -34,7 +34,7 @@ type Security struct {
 // A Peer describes the remote end of an accepted connection.
 type Peer struct {
 	Address string // host, without the port; with Gateway, a name for the certificate
-	// ClientName is the node name that a client agent reports, for statistics. It is "" for servers, Consul agents and releases up to 0.2.0.
+	// ClientName is the node name that a client agent reports, for statistics. It is "" for servers and Consul agents.
 	ClientName string
 	// Server is set if the peer proved to be a server, or if no proof is required.
 	Server bool

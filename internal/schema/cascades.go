@@ -10,6 +10,7 @@ import (
 	"lictor/raftstore"
 )
 
+// txnCleanupRelease is the finalization from which a transaction also deletes the definitions of cluster checks.
 const txnCleanupRelease = "0.4.0"
 
 // cascades lists the handlers of in-transaction events. Their order does not matter.
@@ -17,7 +18,7 @@ func cascades() state.Cascades {
 	return state.Cascades{cascadeClusterChecks, session.Cascade, preparedquery.Cascade, timeline.Cascade}
 }
 
-// cascadeClusterChecks is clusterreg.Cascade, except for transactions that release 0.3.0 may also apply: it keeps the definitions.
+// cascadeClusterChecks is clusterreg.Cascade, except for transactions in logs from before txnCleanupRelease: it keeps the definitions.
 func cascadeClusterChecks(tx *state.Tx, event any) {
 	if !clusterreg.Handles(event) {
 		return

@@ -11,7 +11,6 @@ type Query struct {
 }
 
 // A Report lists the heaviest names of each dimension, heaviest first.
-// Queued is nil from a server before 0.6.0.
 type Report struct {
 	WindowSeconds int
 	Servers       []Server `msg:"Servers,allownil"`

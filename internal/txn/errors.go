@@ -15,7 +15,7 @@ func newOpError(index int, err error) OpError {
 func ReasonOf(failed []OpError) (kind reason.Kind, subject string) {
 	for _, e := range failed {
 		kind, subject = reason.Kind(e.Reason), e.Subject
-		if kind == "" { // from an older release or Consul
+		if kind == "" { // from Consul
 			kind, subject = reason.FromText(e.What)
 		}
 		if kind != "" && kind != reason.Other {

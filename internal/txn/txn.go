@@ -92,7 +92,7 @@ type Result struct {
 type OpError struct {
 	OpIndex int
 	What    string
-	// Reason is a reason.Kind. It is empty if the server runs Consul or a release up to 0.3.0. Neither the HTTP body nor Consul's RPC
+	// Reason is a reason.Kind. It is empty if the server runs Consul. Neither the HTTP body nor Consul's RPC
 	// has these fields.
 	Reason  string `json:"-" codec:"-"`
 	Subject string `json:"-" codec:"-"`

@@ -17,13 +17,13 @@ import (
 //	caller                                         response
 //	has this version                               Unchanged
 //	holds equal content, under any token           Digest alone
-//	does not set Request.Deltas (an older agent)   Body, the whole result
+//	does not set Request.Deltas                    Body, the whole result
 //	has a version that the server remembers        Delta with the changed rows, or their changed fields
 //	sends a Summary                                Delta with the key ranges that differ
 //	has another version of a large result          Resync: the caller repeats the request with a Summary
 //	any other                                      Delta with all rows
 //
-// An older server ignores Request.Deltas and sends Body.
+// From a Consul server, the result is always a Body.
 
 // historyLength is how many earlier versions a result remembers. A blocking query starts with a fetch, which may
 // overtake the stream by a version or two.
@@ -73,7 +73,6 @@ type recipient struct {
 	heldResult
 	caller  fairqueue.Caller
 	deltas  bool // it understands Delta
-	fields  bool // it understands field diffs
 	hasRows bool // it holds its result as rows
 	summary *rowset.Summary
 
@@ -87,7 +86,6 @@ func recipientOf(h rpc.Header, q *Request) *recipient {
 		heldResult:   heldResult{version: q.CachedVersion},
 		caller:       h.Origin().Caller(),
 		deltas:       q.Deltas,
-		fields:       q.FieldDiffs,
 		hasRows:      q.CachedRows,
 		summary:      q.Summary,
 		indexUpdates: q.IndexUpdates,
@@ -192,7 +190,7 @@ func (to *recipient) delta(w *fairqueue.Work, r *Result) (d *Delta, err error) {
 	rows := r.list.rows()
 	switch base := to.base(r); {
 	case base != nil:
-		d.Patch, err = rows.PatchFrom(base.rows(), to.fields)
+		d.Patch, err = rows.PatchFrom(base.rows())
 	case to.summary != nil:
 		d.Patch, err = rows.PatchFor(to.summary)
 	case to.hasRows && rows.Size() >= rowset.LargeSize:

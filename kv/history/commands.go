@@ -32,7 +32,8 @@ func (c *StartUndo) Apply(tx *state.Tx) (any, error) {
 	return true, nil
 }
 
-// StartBounds makes KV commands follow the rules of BoundsFeature.
+// StartBounds makes KV commands record TTLs and locks in revisions, hold overwrites, and bound held revisions,
+// rollbacks and tombstones.
 type StartBounds struct{}
 
 // Apply returns true.
@@ -69,7 +70,7 @@ type Rollback struct {
 	Key      string
 	Revision uint64
 	CAS      uint64
-	KeepLock bool `msg:"KeepLock,omitempty"` // leave LockIndex alone; the leader sets it once UndoFeature is in use
+	KeepLock bool `msg:"KeepLock,omitempty"` // leave LockIndex alone; only entries in old logs lack it
 	NoQuota  bool `msg:"NoQuota,omitempty"`  // see Restore
 }
 

@@ -37,7 +37,6 @@ type PlanRequest struct {
 }
 
 // A Plan is one page, in key order.
-// Skipped is nil only from a server before 0.4.0.
 type Plan struct {
 	Index       uint64    // the index that the request stands for
 	Changes     []Change  `msg:"Changes,allownil"`

@@ -44,7 +44,7 @@ type Change struct {
 // Restore is the command that applies changes. A conflict skips one change, and a quota refuses all of them.
 type Restore struct {
 	Changes []Change `msg:"Changes,allownil"`
-	NoQuota bool     `json:"-" msg:"NoQuota,omitempty"` // the leader sets it for an operator once BoundsFeature is in use
+	NoQuota bool     `json:"-" msg:"NoQuota,omitempty"` // the leader sets it for an operator
 }
 
 // Isolated marks the command as one whose writes are rolled back if it fails.

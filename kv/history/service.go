@@ -18,10 +18,10 @@ import (
 	"lictor/kv/revision"
 )
 
-// Feature is the server feature that the commands and tables of KV history need.
+// Feature is the server feature that records that KV history has been enabled.
 const Feature = "kv-history"
 
-// UndoFeature is the automatic server feature of authors, notes, held revisions and the rollback of a prefix.
+// UndoFeature is the server feature that turns on authors, notes, held revisions and the rollback of a prefix.
 const UndoFeature = "kv-undo"
 
 // The defaults of a setting.
@@ -52,7 +52,7 @@ var (
 type Service struct {
 	Log    state.Log
 	Logger *slog.Logger
-	// RequireFeature fails unless every server supports a feature.
+	// RequireFeature records that a server feature is in use.
 	RequireFeature func(ctx context.Context, name string) error
 
 	// enableLock serializes Enable's read and write of a setting. It is held across a Raft commit.
@@ -92,7 +92,7 @@ func (s *Service) Enable(ctx context.Context, az acl.Authorizer, in *revision.Se
 	return true, s.startFeatures(ctx)
 }
 
-// startFeatures starts the automatic features that a setting or a KV quota needs, if they are available.
+// startFeatures starts the rules that a setting or a KV quota needs.
 func (s *Service) startFeatures(ctx context.Context) error {
 	tx := s.Log.DB().ReadUnwatched()
 	if revision.AwaitsUndo(tx) {
@@ -111,7 +111,7 @@ func (s *Service) startFeatures(ctx context.Context) error {
 	return nil
 }
 
-// Upgrade starts the automatic features that have become available or necessary. Only the leader calls it.
+// Upgrade starts the rules that have become necessary. Only the leader calls it.
 func (s *Service) Upgrade(ctx context.Context) {
 	if err := s.startFeatures(ctx); err != nil && ctx.Err() == nil {
 		s.Logger.Warn("failed to upgrade KV history", "error", err)

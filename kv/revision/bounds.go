@@ -5,7 +5,7 @@ import "lictor/internal/state"
 // boundsIndex names the log index of StartBounds.
 const boundsIndex = "kv-bounds"
 
-// Bounded reports whether StartBounds has been applied. Until then, KV commands must do exactly what they do in release 0.3.0.
+// Bounded reports whether StartBounds has been applied. Until then, KV commands keep the rules with which old logs were written.
 func Bounded(tx *state.Tx) bool { return tx.Unwatched().Changed(boundsIndex) != 0 }
 
 // StartBounds makes all present and future settings record TTLs and locks, hold overwritten values and enforce the hold limit.

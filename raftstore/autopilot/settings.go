@@ -18,14 +18,14 @@ import (
 //msgp:ignore Comparison serverSettings
 //go:generate go tool msgp -o settings_gen.go -tests=false -io=false
 
-// SettingsMethod queries a server for the settings that must be the same on all servers. Releases before 0.4.0 lack it.
+// SettingsMethod queries a server for the settings that must be the same on all servers.
 var SettingsMethod = rpc.Method[struct{}, Settings]{Name: "Operator.ServerSettings", AnyServer: true, Idempotent: true, ServersOnly: true,
 	ReadOnly: true, BeforeRestore: true}
 
 // Settings are a server's values by configuration key. A key is absent if it has no effect on that server.
 type Settings struct {
 	Values map[string]string `msg:"Values,allownil"`
-	// SigningError is why the server cannot sign mesh certificates. Releases before 0.5.0 do not report it.
+	// SigningError is why the server cannot sign mesh certificates.
 	SigningError string `msg:"SigningError,omitempty"`
 }
 
@@ -120,7 +120,7 @@ func (c Comparison) Differences() []Difference {
 	return all
 }
 
-// Unknown returns the sorted names of the servers that did not respond, or that run a release before 0.4.0.
+// Unknown returns the sorted names of the servers that did not respond.
 func (c Comparison) Unknown() []string {
 	var names []string
 	for _, x := range c.servers {
@@ -169,8 +169,7 @@ func (c Comparison) Reported() (all []map[string]string, complete bool) {
 	return all, len(all) > 0 && len(all) == len(c.servers)
 }
 
-// MajorityShares reports whether most voters have this server's value of a setting. A server of an earlier release counts as one
-// that has, so that an upgrade stops nothing.
+// MajorityShares reports whether most voters have this server's value of a setting.
 func (c Comparison) MajorityShares(key string) bool {
 	voters, agreeing := 0, 0
 	for _, x := range c.servers {
@@ -178,7 +177,7 @@ func (c Comparison) MajorityShares(key string) bool {
 			continue
 		}
 		voters++
-		if rpc.IsUnknown(x.err) || (x.err == nil && x.values[key] == c.own[key]) {
+		if x.err == nil && x.values[key] == c.own[key] {
 			agreeing++
 		}
 	}

@@ -95,7 +95,7 @@ func writeSubcommands(w io.Writer, cmd Command, children []*cobra.Command) {
 	}
 }
 
-// writeCommands prints one indented line per command. Running agents, also those of 0.6.0, look for the lines of "agent" and
+// writeCommands prints one indented line per command. Running agents look for the lines of "agent" and
 // "restart" before they restart into this binary.
 func writeCommands(w io.Writer, commands []*cobra.Command, nameWidth int) {
 	for _, command := range commands {

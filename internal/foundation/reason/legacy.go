@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Releases up to 0.3.0 send no reasons, so this file infers them from error texts. Consul sends none either, and has the same
-// text wherever it has the same error. A new reason needs no rule here unless these senders can return its error.
+// Consul sends no reasons, so this file infers them from error texts. That includes Lictor's own errors after a Consul agent has
+// passed them on. A new reason needs no rule here unless it can arrive that way.
 
 var (
 	quotaText   = regexp.MustCompile(`quota "([\w.-]+)" exceeded: `)

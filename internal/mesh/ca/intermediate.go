@@ -13,7 +13,7 @@ import (
 
 //go:generate go tool msgp -o intermediate_gen.go -tests=false -io=false
 
-// Feature is the server feature for intermediates: the SetIssuer command and SignIntermediateMethod.
+// Feature is the server feature that records that this datacenter has signed or installed an intermediate.
 const Feature = "shared-ca"
 
 // SignIntermediateMethod asks the primary datacenter for a secondary datacenter's signing certificate.

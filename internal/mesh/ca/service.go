@@ -48,7 +48,7 @@ type Service struct {
 	Log     state.Log
 	Enabled bool   // as configured by connect.enabled
 	Primary string // the primary datacenter; empty in the primary itself
-	// RequireFeature fails unless every server supports a feature. Intermediates and Vault need it.
+	// RequireFeature records that a server feature is in use.
 	RequireFeature func(ctx context.Context, name string) error
 	// PrimaryCA signs a secondary datacenter's intermediate when its provider changes.
 	PrimaryCA PrimaryClient

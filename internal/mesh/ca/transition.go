@@ -31,7 +31,7 @@ func (s *Service) changeProvider(ctx context.Context, current *caState, f *provi
 		}
 	}
 	if f.vault == nil && current.config.vault != nil {
-		// Client agents before 0.4.0 show every configuration as the built-in provider's. Writing that back must not leave Vault.
+		// A request that names the wrong provider must not leave Vault.
 		if _, config, err := parseVaultKeys(f.Written); err != nil || config.IntermediatePKIPath != "" {
 			return fmt.Errorf("Config has Vault's settings: remove them to rotate to the built-in CA, or set Provider to %q", VaultProvider)
 		}

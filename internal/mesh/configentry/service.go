@@ -48,7 +48,7 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 	if err := authorizeStored(s.Log.DB().Read(), az, p.Entry.Kind, p.Entry.Name, acl.Write); err != nil {
 		return false, err
 	}
-	if err := inputlimit.CheckJSON([]byte(p.Entry.Text)); err != nil && !p.Missing { // older agents forward it unchecked
+	if err := inputlimit.CheckJSON([]byte(p.Entry.Text)); err != nil && !p.Missing { // Consul agents forward it unchecked
 		return false, invalidf("%v", err)
 	}
 	c, err := p.Entry.Content()

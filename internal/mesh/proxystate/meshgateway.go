@@ -71,7 +71,7 @@ func (b *builder) meshServices() []string {
 	return keepUnreadable(r, b.canReadService, cmp.Compare).required()
 }
 
-// meshServicesFeed also supports Consul servers and those up to 0.4.0, which cannot list the names, and send all instances instead.
+// meshServicesFeed also supports Consul servers, which cannot list the names, and send all instances instead.
 func (m *Manager) meshServicesFeed(header rpc.Header) feed {
 	req := summary.DumpRequest{}
 	req.Filter = `Service.Kind == "connect-proxy" or Service.Connect.Native == true`

@@ -21,7 +21,7 @@ var (
 )
 
 // MeshServicesQuery lists the sorted names of the services that have a sidecar proxy, a mesh-native instance or a terminating
-// gateway. It omits those that the token may not read. Servers up to 0.4.0 lack it.
+// gateway. It omits those that the token may not read.
 var MeshServicesQuery = rpc.Query[struct{}, acl.Listing[string]]{Name: "Topology.MeshServices", Feature: "the list of mesh services"}
 
 // PeeredServicesQuery lists the services imported from or exported to cluster peers. It requires only a valid token.
@@ -48,8 +48,7 @@ func (r *Request) Validate() error {
 type UpstreamsRequest struct {
 	Service      string
 	Destinations bool // list the external destinations of service-defaults entries instead of catalog services
-	// Routed adds the names that have only a resolver, router or splitter. Agents up to 0.9.0 must not get them: an optional
-	// authorizer with such a name would count as down, which admits traffic.
+	// Routed adds the names that have only a resolver, router or splitter.
 	Routed bool
 }
 

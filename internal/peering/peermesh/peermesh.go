@@ -12,7 +12,7 @@ import (
 //msgp:ignore Service
 //go:generate go tool msgp -o peermesh_gen.go -tests=false -io=false
 
-// Proxies use the queries only once ca.Roots.PeerMesh is set, which keeps older servers out of the cluster.
+// Proxies use the queries only once ca.Roots.PeerMesh is set.
 var (
 	// PeersQuery returns the peers, oldest first. It requires service:write on any service.
 	PeersQuery = newQuery[struct{}, []Peer]("PeerMesh.Peers")

@@ -49,7 +49,6 @@ type update struct {
 	Synced      bool     // every exported instance has been sent on this stream
 	Addresses   []string // of the acceptor's servers
 
-	// Peers before 0.9.0 skip these.
 	Gateways int         `msg:"Gateways,omitempty"` // how many of Addresses, from the first, are those of mesh gateways
 	Mesh     *meshUpdate `msg:"Mesh,omitempty"`
 	Names    *namesDelta `msg:"Names,omitempty"` // instead of Services, for a peer that has sent Mesh on this stream

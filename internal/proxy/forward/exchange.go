@@ -247,7 +247,7 @@ func (x *Exchange) fail(err error) (complete bool) {
 		header.Set("Content-Type", "application/grpc")
 		setGRPCStatus(header, "", kind.grpcStatus, text)
 		status := http.StatusOK // as gRPC requires
-		if x.Record.Inbound {   // a calling proxy of 0.4.0 ejects instances only by this status, and newer ones replace it
+		if x.Record.Inbound {   // the calling proxy ejects instances by this status, and replaces it
 			status = kind.status
 		}
 		x.writeHeader(status)

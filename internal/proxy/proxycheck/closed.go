@@ -15,14 +15,11 @@ import (
 	"lictor/internal/mesh/xds/extension"
 )
 
-// extensionRelease is the first release whose agents apply Envoy extensions.
-const extensionRelease = "0.8.0"
-
 // Closed lists the Envoy proxies that deny traffic because of the same extension.
 type Closed struct {
 	Proxies []string // NODE/ID
 	Cause   string
-	Certain bool // false if their agent may be Consul or an older release
+	Certain bool // false if their agent may be Consul
 }
 
 // ClosedProxies finds the proxies of a service that an extension has closed, or its instances if it is itself a proxy or gateway.
@@ -44,7 +41,7 @@ func ClosedProxies(ctx context.Context, cl *apiclient.Client, service, localNode
 		_ = c.get(ctx, "/v1/agent/metrics", nil, &metrics) // the other causes do not depend on the metrics
 	}
 	for _, s := range proxies {
-		causes, certain := s.invalidExtensions(), release.AtLeast(c.readAgents(ctx).releaseOf(s), extensionRelease)
+		causes, certain := s.invalidExtensions(), release.AtLeast(c.readAgents(ctx).releaseOf(s), release.Previous)
 		if len(causes) == 0 && (strings.EqualFold(s.Node, localNode) || s.Node == clusterreg.Node) {
 			causes, certain = s.rejectedExtensions(metrics.Gauges), true
 		}

@@ -13,12 +13,7 @@ import (
 	"lictor/internal/foundation/release"
 )
 
-const (
-	everyService = "*"
-
-	// markingRelease is the first release whose agents set catalog.BuiltinProxyMeta.
-	markingRelease = "0.4.0"
-)
+const everyService = "*"
 
 // A sidecar is a row of /v1/catalog/service or /v1/catalog/connect.
 type sidecar struct {
@@ -64,7 +59,7 @@ func (c *checker) readAgents(ctx context.Context) *agents {
 	}
 	for _, m := range members {
 		c.agents.releases[strings.ToLower(m.Name)] = m.Release
-		if release.AtLeast(m.Release, markingRelease) {
+		if release.AtLeast(m.Release, release.Previous) {
 			c.agents.datacenter = m.Tags["dc"]
 		} else {
 			c.agents.notMarking[strings.ToLower(m.Name)] = true

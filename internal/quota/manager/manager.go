@@ -75,7 +75,7 @@ func (m *Manager) Delete(ctx context.Context, az acl.Authorizer, c *Delete) (boo
 	if _, err := m.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
-	if quota.Table.Get(m.Log.DB().ReadUnwatched(), c.Name) == nil { // older servers may not know the command
+	if quota.Table.Get(m.Log.DB().ReadUnwatched(), c.Name) == nil {
 		return true, nil
 	}
 	return m.apply(ctx, c)

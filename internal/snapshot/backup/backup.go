@@ -64,7 +64,7 @@ type Note struct {
 }
 
 // Apply updates the status and returns no result. Until 0.7.0 is finalized, it ignores a snapshot whose time is not after the
-// recorded one, as older servers do.
+// recorded one, so that old logs replay as they did.
 func (n *Note) Apply(tx *state.Tx) (any, error) {
 	status := Status(tx)
 	failures := status.Failures

@@ -91,8 +91,8 @@ var (
 const (
 	maxRowSize = 32 << 20 // bytes per row
 	maxValues  = 1 << 20  // values per row
-	// maxDepth limits nested lists and maps. It admits a row around the 10,000 levels that encoding/json accepts, which was
-	// the only limit on opaque configuration in Lictor 0.2.0.
+	// maxDepth limits nested lists and maps. It admits a row around the 10,000 levels that encoding/json accepts, which stored
+	// opaque configuration can have.
 	maxDepth = 10_000 + 16
 	// maxPrealloc limits the capacity reserved for the length that a list or map claims, at each level.
 	maxPrealloc = 32

@@ -53,13 +53,13 @@ func (w *patchWriter) edit(keys Range) {
 }
 
 // change writes one changed row, as a field diff if that is allowed and smaller.
-func (w *patchWriter) change(c Change, fields bool) {
+func (w *patchWriter) change(c Change) {
 	if c.New == nil {
 		w.edit(Exact(c.Key()))
 		return
 	}
 	packed, err := c.New.pack()
-	if fields && c.Old != nil && err == nil {
+	if c.Old != nil && err == nil {
 		if diff := c.New.fieldsSince(c.Old, packed); msgp.NextType(diff) == msgp.MapType && len(diff) < len(packed) {
 			w.flush(blockSize)
 			w.block = append(msgp.AppendString(w.block, c.Key()), diff...)
@@ -160,19 +160,18 @@ func (s *Set) ChangedSize(old *Set) (bytes int) {
 	return bytes
 }
 
-// PatchFrom returns the patch that turns old into s. fields allows field diffs, which agents up to 0.2.0 cannot read. Each changed
-// row is encoded once for all subscribers.
-func (s *Set) PatchFrom(old *Set, fields bool) (Patch, error) {
-	if cached := s.delta.Load(); cached != nil && cached.from.Value() == old && cached.fields == fields {
+// PatchFrom returns the patch that turns old into s. Each changed row is encoded once for all subscribers.
+func (s *Set) PatchFrom(old *Set) (Patch, error) {
+	if cached := s.delta.Load(); cached != nil && cached.from.Value() == old {
 		return cached.patch, nil
 	}
 	var w patchWriter
 	for c := range s.Diff(old) {
-		w.change(c, fields)
+		w.change(c)
 	}
 	patch, err := w.finish()
 	if err == nil && PatchSize(patch) <= maxCachedPatch {
-		s.delta.Store(&cachedPatch{weak.Make(old), fields, patch})
+		s.delta.Store(&cachedPatch{weak.Make(old), patch})
 	}
 	return patch, err
 }
@@ -182,9 +181,8 @@ const maxCachedPatch = 4 << 10
 
 // A cachedPatch serves the subscribers that hold the same version. It does not keep that version alive.
 type cachedPatch struct {
-	from   weak.Pointer[Set]
-	fields bool
-	patch  Patch
+	from  weak.Pointer[Set]
+	patch Patch
 }
 
 // pack encodes a changed row. Subscribers need the encoding at about the same time.

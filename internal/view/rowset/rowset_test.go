@@ -86,7 +86,7 @@ func TestSetMatchesModel(t *testing.T) {
 			}
 			before := visible.Rows
 			visible = must(visible.Next(nil, set, allow))
-			follower = must(follower.Apply(must(visible.Rows.PatchFrom(before, step%4 > 0))))
+			follower = must(follower.Apply(must(visible.Rows.PatchFrom(before))))
 			sets := map[string]*rowset.Set{"selection": visible.Rows, "delta": follower}
 			if step%3 == 0 {
 				resyncing = must(resyncing.Apply(must(visible.Rows.PatchFor(must(resyncing.Summary())))))
@@ -115,7 +115,7 @@ func TestChangeCostsOneChunk(t *testing.T) {
 		t.Error("an equal row made a new version")
 	}
 	full := rowset.PatchSize(must(set.Snapshot(nil)))
-	delta, resync := rowset.PatchSize(must(set.PatchFrom(old, true))), rowset.PatchSize(must(set.PatchFor(must(old.Summary()))))
+	delta, resync := rowset.PatchSize(must(set.PatchFrom(old))), rowset.PatchSize(must(set.PatchFor(must(old.Summary()))))
 	if delta > 200 || resync > full/20 {
 		t.Errorf("delta: %d bytes, resync: %d, full: %d", delta, resync, full)
 	}
@@ -144,7 +144,7 @@ func TestInvalidSummary(t *testing.T) {
 
 func FuzzPatch(f *testing.F) {
 	f.Add(must(s2.Decode(nil, must(filled(2).Snapshot(nil))[0])))
-	f.Add(must(s2.Decode(nil, must(filled(1).PatchFrom(filled(3), true))[0])))
+	f.Add(must(s2.Decode(nil, must(filled(1).PatchFrom(filled(3)))[0])))
 	f.Add([]byte("\xa1b\xa1c\xa1a\xc4\x01\x80"))
 	f.Fuzz(func(t *testing.T, records []byte) {
 		set, err := filled(3).Apply(rowset.Patch{s2.EncodeSnappy(nil, records)})
@@ -197,13 +197,11 @@ func TestFieldDiffSendsOnlyChangedFields(t *testing.T) {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value)
 	old := empty.Update(put(&kv.Entry{Key: "a", Value: value}))
 	set := old.Update(put(&kv.Entry{Key: "a", Value: value, Flags: 1}))
-	for fields, fits := range map[bool]bool{true: true, false: false} { // both use the set's cached patch
-		patch := must(set.PatchFrom(old, fields))
-		if size := rowset.PatchSize(patch); size < 30 != fits || !must(old.Apply(patch)).Equal(set) {
-			t.Errorf("field diffs %t: %d bytes, or a wrong result", fields, size)
-		}
+	patch := must(set.PatchFrom(old))
+	if size := rowset.PatchSize(patch); size >= 30 || !must(old.Apply(patch)).Equal(set) {
+		t.Errorf("%d bytes, or a wrong result", size)
 	}
-	if _, err := empty.Apply(must(set.PatchFrom(old, true))); err == nil {
+	if _, err := empty.Apply(must(set.PatchFrom(old))); err == nil {
 		t.Error("applied a field diff to a missing row")
 	}
 }

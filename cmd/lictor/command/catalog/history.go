@@ -48,7 +48,7 @@ func NewHealthHistory(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		events, err := readEvents(ctx, cl, q, *limit)
 		if apiclient.NotFound(err) {
-			return cli.Failf("Error! The agent does not support health history: upgrade it, or use -http-addr to reach a newer agent")
+			return cli.Failf("Error! The agent does not support health history: use -http-addr to reach a Lictor agent")
 		} else if err != nil {
 			return cli.Failf("Error reading health history: %w", err)
 		}

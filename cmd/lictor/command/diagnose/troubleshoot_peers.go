@@ -117,7 +117,7 @@ func peeringCause(p *peering.Peering) string {
 	case !p.PeerMesh && p.State != peering.Active:
 		return "the peering is " + p.State + ", not ACTIVE. Establish it, or read the leader's log for why the clusters do not connect"
 	case !p.PeerMesh:
-		return "mesh traffic is off in the peer, or its servers are older than 0.9.0; " + peering.MeshHint
+		return "mesh traffic is off in the peer; " + peering.MeshHint
 	}
 	return ""
 }
@@ -129,7 +129,7 @@ func importCause(t peerTarget, p *peering.Peering, gateways []meshInstance) stri
 	case len(usable(gateways, false)) > 0:
 		return ""
 	case len(gateways) > 0:
-		return "it has no healthy instance with Envoy on an agent of 0.9.0 or later, or all of the peer's mesh gateways are critical. " +
+		return "it has no healthy instance with Envoy on a Lictor agent, or all of the peer's mesh gateways are critical. " +
 			"Run lictor troubleshoot service for both in the peer"
 	case p == nil:
 		return "it is not exported, the peer has no mesh gateway, or the peering has no mesh traffic; " + peering.MeshHint

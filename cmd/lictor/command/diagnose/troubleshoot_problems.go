@@ -15,7 +15,7 @@ import (
 func (d *diagnosis) noteProblems(ctx context.Context, expected ...string) {
 	d.problems = []problem.Problem{}
 	if d.client.Get(ctx, "/v1/agent/problems", nil, &d.problems) != nil {
-		return // older agents and Consul lack the endpoint, and the other requests report any other failure
+		return // Consul lacks the endpoint, and the other requests report any other failure
 	}
 	where := ""
 	if d.datacenter != "" {

@@ -23,7 +23,7 @@ func NewAdopt(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	confirmed := fs.Bool("yes", false, "Confirm the adoption. Without it, the command only prints the consequences.")
 	fs.StringVar(&request.CertificateLifetime, "cert-lifetime", "", lifetimeHelp)
 	return withClient(c.ClientFlags(fs), func(ctx context.Context, api *apiclient.Client) error {
-		c.Warnf("Warning: adoption ends rollback to 0.5.0 and the way back to Consul, and puts the CA's private key on every server and in every backup.\n")
+		c.Warnf("Warning: adoption ends the way back to Consul, and puts the CA's private key on every server and in every backup.\n")
 		c.Warnf("Warning: enrollment issues no certificates to programs. An agent with verify_incoming for HTTPS or gRPC " +
 			"needs their CA in tls.https.ca_file or tls.grpc.ca_file before you rotate the agents' CA.\n")
 		if !*confirmed {

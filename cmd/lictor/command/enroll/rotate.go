@@ -19,7 +19,7 @@ func NewRotateGossipKey(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	force := fs.Bool("force", false, "With -wan: continue although a datacenter lags. It leaves WAN gossip until it reaches the primary.")
 	return withClient(c.ClientFlags(fs), func(ctx context.Context, api *apiclient.Client) error {
 		request, key := apiclient.Request{Method: http.MethodPut, Path: clusterPath + "/rotate-gossip-key"}, "gossip key"
-		if *wan { // a route of its own, because an older agent would ignore a parameter
+		if *wan {
 			request.Path, request.Query, key = clusterPath+"/rotate-wan-key", url.Values{"force": {strconv.FormatBool(*force)}}, "WAN gossip key"
 		} else if *force {
 			return cli.Failf("-force needs -wan")

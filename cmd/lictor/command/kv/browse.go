@@ -20,10 +20,10 @@ import (
 // searchPage is the number of matches that one request asks for at most.
 const searchPage = 1000
 
-// browseError wraps the error of a request to which only an older agent responds 404.
+// browseError wraps the error of a request to which only a Consul agent responds 404.
 func browseError(action string, err error) error {
 	if apiclient.NotFound(err) {
-		return cli.Failf("Error! The agent does not support this command: upgrade it, or use -http-addr to reach a newer agent")
+		return cli.Failf("Error! The agent does not support this command: use -http-addr to reach a Lictor agent")
 	}
 	return cli.Failf("Error %s: %w", action, err)
 }

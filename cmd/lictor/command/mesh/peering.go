@@ -184,11 +184,9 @@ func NewPeeringToken(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			form["ServerExternalAddresses"] = strings.Split(*addresses, ",")
 		}
 		var response struct{ PeeringToken string }
-		warn := c.WatchRollback(ctx, cl)
 		if err := cli.Send(ctx, cl, http.MethodPost, "/v1/peering/token", form, &response); err != nil {
 			return cli.Failf("Error generating peering token for %s: %w", *name, err)
 		}
-		warn()
 		return r.Print(response, func() { c.Printf("%s\n", response.PeeringToken) })
 	}
 }
@@ -215,13 +213,11 @@ func NewPeeringEstablish(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		warn := c.WatchRollback(ctx, cl)
 		form := mesh.addTo(map[string]any{"PeerName": *name, "PeeringToken": *token, "Meta": meta})
 		if err := cli.Send(ctx, cl, http.MethodPost, "/v1/peering/establish", form, nil); err != nil {
 			return cli.Failf("Error establishing peering for %s: %w", *name, err)
 		}
 		c.Printf("Successfully established peering connection with %s\n", *name)
-		warn()
 		return nil
 	}
 }

@@ -3,7 +3,6 @@ package mesh
 import (
 	"context"
 	"flag"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -34,11 +33,10 @@ func (m *meshSwitch) addTo(form map[string]any) map[string]any {
 	return form
 }
 
-// hasMesh reports whether this cluster has turned mesh traffic on for a peer. It reads the list, because an older agent drops the
-// field from a single peering.
-func hasMesh(ctx context.Context, cl *apiclient.Client, name string, query url.Values) (bool, error) {
+// hasMesh reports whether this cluster has turned mesh traffic on for a peer.
+func hasMesh(ctx context.Context, cl *apiclient.Client, name string) (bool, error) {
 	var all []peering.Peering
-	err := cl.Get(ctx, "/v1/peerings", query, &all)
+	err := cl.Get(ctx, "/v1/peerings", nil, &all)
 	return slices.ContainsFunc(all, func(p peering.Peering) bool { return p.Mesh && strings.EqualFold(p.Name, name) }), err
 }
 
@@ -46,7 +44,7 @@ func hasMesh(ctx context.Context, cl *apiclient.Client, name string, query url.V
 func watchMeshDeletion(ctx context.Context, c *cli.Console, cl *apiclient.Client, name string) (warn func()) {
 	ctx, cancel := context.WithTimeout(ctx, meshReadTimeout)
 	defer cancel()
-	on, _ := hasMesh(ctx, cl, name, nil) // the deletion reports its own errors
+	on, _ := hasMesh(ctx, cl, name) // the deletion reports its own errors
 	return func() {
 		if on {
 			c.Warnf("Warning: intentions and exports that name the peer %q remain, and apply to the next peer of that name. "+

@@ -208,7 +208,7 @@ func (s autopilotState) printSettings(c *cli.Console) {
 		lines = append(lines, d.Setting+": "+d.String())
 	}
 	printIDs(c, "Settings That Must Agree But Differ", lines)
-	printIDs(c, "Settings Unknown (unreachable, or older than 0.4.0)", s.SettingsUnknown)
+	printIDs(c, "Settings Unknown (unreachable)", s.SettingsUnknown)
 }
 
 func printIDs(c *cli.Console, title string, ids []string) {

@@ -24,7 +24,7 @@ func NewGatewayFederationEnable(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodPost, Path: "/v1/operator/gateway-federation/enable"}, &enabled); err != nil {
 			return cli.Failf("Error enabling WAN federation through mesh gateways: %w", err)
 		}
-		c.Printf("WAN federation through mesh gateways is enabled. Releases before 0.10.0 can no longer run as servers of this datacenter.\n")
+		c.Printf("WAN federation through mesh gateways is enabled.\n")
 		return nil
 	}
 }

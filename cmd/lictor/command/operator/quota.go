@@ -27,7 +27,7 @@ func quotaName(args []string) (string, error) {
 // quotaError wraps the error of a request to which only an agent without quotas responds 404.
 func quotaError(action string, err error) error {
 	if apiclient.NotFound(err) {
-		return cli.Failf("The agent does not support quotas: upgrade it, or use -http-addr to reach a newer agent")
+		return cli.Failf("The agent does not support quotas: use -http-addr to reach a Lictor agent")
 	}
 	return cli.Failf("Error %s: %w", action, err)
 }

@@ -112,7 +112,6 @@ func NewQuotaSet(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if q.LimitsTokens() && old == nil && q.AccessorID == "" {
 			return cli.Failf("Quota %q does not exist: name a token with -accessor-id, or use -accessor-id='*' to limit every token", name)
 		}
-		defer c.WatchRollback(ctx, cl)()
 		prefixFlag, everything := prefixFlagOf(&q)
 		newScope := old == nil || old.LimitsKeys() != q.LimitsKeys() || old.LimitsServices() != q.LimitsServices()
 		if prefixFlag != "" && newScope && !givenFlags(fs)[prefixFlag] {
@@ -208,7 +207,7 @@ func warnAboutTokens(ctx context.Context, c *cli.Console, cl *apiclient.Client, 
 	if cmp.Or(q.AccessorID, "*") == "*" {
 		if q.Mode == quota.Enforce {
 			c.Warnf("Warning: a default limits every token that has no quota of its own, including management tokens and the anonymous token\n")
-			c.Warnf("With Consul agents or agents before 0.4.0, it also limits their anti-entropy syncs and DNS\n")
+			c.Warnf("With Consul agents, it also limits their anti-entropy syncs and DNS\n")
 		}
 		return
 	}

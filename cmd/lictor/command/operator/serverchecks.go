@@ -19,7 +19,7 @@ type serverChecks struct {
 	Checks, Heartbeats int
 	ConsulESM          bool
 	Unassigned         int
-	Warnings           []string // nil from 0.3.0
+	Warnings           []string
 }
 
 // NewServerChecks implements "lictor operator server-checks".
@@ -48,11 +48,8 @@ func printServerChecks(c *cli.Console, status *serverChecks) {
 		c.Printf("\n")
 	}
 	c.Printf("Network checks: %d\nTTL checks of cluster registrations: %d\n", status.Checks, status.Heartbeats)
-	switch {
-	case len(status.Servers) > 0 && status.ConsulESM:
+	if len(status.Servers) > 0 && status.ConsulESM {
 		c.Warnf("Warning: consul-esm is registered too, and overwrites the servers' results. Stop it, or disable external_checks.\n")
-	case len(status.Servers) == 0 && status.Checks > 0 && status.Warnings == nil:
-		c.Warnf("Warning: no server runs these network checks. Enable external_checks on the servers.\n")
 	}
 	for _, warning := range status.Warnings {
 		c.Warnf("Warning: %s\n", warning)

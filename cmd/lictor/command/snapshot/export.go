@@ -29,7 +29,7 @@ func (v *targetVersion) Set(text string) error {
 // confirm fails unless the response is an export for this version.
 func (v *targetVersion) confirm(header http.Header) error {
 	if header.Get(consulexport.VersionHeader) != v.String() {
-		return cli.Failf("The agent ignored -consul-version, so its snapshot could crash Consul %s: set -http-addr to an agent of Lictor 0.6.0 or later", v)
+		return cli.Failf("The agent ignored -consul-version, so its snapshot could crash Consul %s: set -http-addr to a Lictor agent", v)
 	}
 	return nil
 }
