@@ -237,6 +237,9 @@ func (s *Service) authorizeService(az acl.Authorizer, op *ServiceOp) error {
 	case Set, CAS:
 		return s.Catalog.AuthorizeRegister(az, s.registration(op.Node, &op.Service))
 	}
+	if old := catalog.FindInstance(s.Log.DB().ReadUnwatched(), op.Node, op.Service.ID); old != nil {
+		return acl.Require(az, acl.Service, old.Service, acl.Write) // unlike in /v1/catalog/deregister, node:write is not enough
+	}
 	return s.Catalog.AuthorizeDeregister(az, &catalog.Deregister{Node: op.Node, ServiceID: op.Service.ID})
 }
 
@@ -267,6 +270,9 @@ func (s *Service) authorizeCheck(az acl.Authorizer, op *CheckOp, written map[ins
 		}
 		r.Checks = []*catalog.Check{c}
 		return s.Catalog.AuthorizeRegister(az, r)
+	}
+	if old := catalog.FindCheck(s.Log.DB().ReadUnwatched(), c.Node, c.CheckID); old != nil && old.ServiceName != "" {
+		return acl.Require(az, acl.Service, old.ServiceName, acl.Write)
 	}
 	return s.Catalog.AuthorizeDeregister(az, &catalog.Deregister{Node: c.Node, CheckID: c.CheckID})
 }
