@@ -6,6 +6,16 @@ import (
 	"testing"
 )
 
+func TestPublicIPv6NeedsProtectionUnlessRequested(t *testing.T) {
+	for hcl, refused := range map[string]bool{`server = true`: true, `server = true bind_addr = "::"`: false} {
+		l := mustLoad(t, Options{Fragments: []string{`data_dir = "/x" ` + hcl},
+			Interfaces: func() ([]HostAddr, error) { return parseHostAddrs("eth0=2001:db8::5"), nil }})
+		if (l.Detection.Err != nil) != refused {
+			t.Errorf("%s: got %v", hcl, l.Detection.Err)
+		}
+	}
+}
+
 func TestDetect(t *testing.T) {
 	const join = `retry_join = ["s1:8301", "s2"]`
 	const key = `encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=" ` // allows a public address
@@ -47,6 +57,11 @@ func TestDetect(t *testing.T) {
 		{"other interface down", `retry_join = ["10.1.0.9"]`, "eth0=8.8.8.8 down=10.0.0.1", "10.1.0.9=8.8.8.8", "8.8.8.8", ""},
 		{"NAT", join + ` advertise_addr = "8.8.8.8"`, "", "", "8.8.8.8", ""},
 		{"IPv6 only", join, "eth0=fd00::1", "s1=fd00::1", "fd00::1", ""},
+		{"IPv6 only, no targets", "", "lo=127.0.0.1 eth0=fe80::1 eth0=fd00::1", "", "fd00::1", ""},
+		{"IPv6 only, lone server", join + " server = true bootstrap_expect = 1", "eth0=fd00::1", "", "fd00::1", "bootstrap"},
+		{"IPv6 only, several", "", "eth0=fd00::1 eth0=fd00::2", "", "several addresses: fd00::1, fd00::2", ""},
+		{"IPv6 only, loopback target", `retry_join = ["127.0.0.1:9301"]`, "eth0=fd00::1", "", "127.0.0.1", "loopback"},
+		{"IPv6 before IPv4", join, "eth0=fd00::1", "", "wait", ""},
 		{"IPv6", `bind_addr = "::"`, "eth0=fe80::1 eth0=fd00::1 eth0=2001:db8::5", "", "2001:db8::5", ""},
 		{"several IPv6", `bind_addr = "::"`, "eth0=2001:db8::5 eth0=2001:db8::6", "", "several addresses: 2001:db8::5, 2001:db8::6", ""},
 	} {

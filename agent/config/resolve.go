@@ -121,7 +121,7 @@ func (s *resolver) familyAddrs(n *Network) {
 	}
 }
 
-// advertise resolves the LAN and WAN advertise addresses.
+// advertise resolves the LAN and WAN advertise addresses. Beside a specific bind_addr, the keys for one IP version only set tagged addresses.
 func (s *resolver) advertise(n *Network, server bool) {
 	e := &n.Endpoints
 	family := []string{n.AdvertiseV4, n.AdvertiseV6}
@@ -131,10 +131,10 @@ func (s *resolver) advertise(n *Network, server bool) {
 	switch lan := firstServed(e.SerfBindLAN.Addr(), family...); {
 	case n.Advertise != "":
 		e.Advertise = s.advertiseAddr("advertise_addr", &n.Advertise)
-	case lan.IsValid():
-		e.Advertise = lan
 	case !e.Bind.IsUnspecified():
 		e.Advertise = e.Bind
+	case lan.IsValid():
+		e.Advertise = lan
 	default:
 		e.Advertise = s.detector.detect(e.Bind.Is4())
 	}
@@ -145,7 +145,7 @@ func (s *resolver) advertise(n *Network, server bool) {
 	}
 	if s.hasOptionalAddr("advertise_addr_wan", &n.AdvertiseWAN) {
 		e.AdvertiseWAN = s.advertiseAddr("advertise_addr_wan", &n.AdvertiseWAN)
-	} else if wan := firstServed(wanListener, n.AdvertiseWANV4, n.AdvertiseWANV6); wan.IsValid() {
+	} else if wan := firstServed(wanListener, n.AdvertiseWANV4, n.AdvertiseWANV6); wan.IsValid() && e.Bind.IsUnspecified() {
 		e.AdvertiseWAN = wan
 	}
 }
