@@ -331,7 +331,9 @@ func TestAdvisory17TransactionsCheckACLs(t *testing.T) {
 			reset()
 			txnStatus, resp := s.callAs(token, "PUT", "/v1/txn", "["+p.op+"]")
 			allowed := txnStatus == http.StatusOK && !(p.method == "GET" && strings.Contains(resp, `"Results":[]`))
-			if wanted := direct == http.StatusOK; wanted != allowed {
+			needsServiceWrite := strings.HasPrefix(p.name, "delete a service") || p.name == "delete a check"
+			wanted := direct == http.StatusOK && (!needsServiceWrite || strings.Contains(rules, "service"))
+			if wanted != allowed {
 				t.Errorf("%s with %q: directly %d %.200s, in a transaction %d %.200s", p.name, rules, direct, text, txnStatus, resp)
 			}
 		}
@@ -478,7 +480,8 @@ func TestAdvisory24Peers(t *testing.T) {
 func TestAdvisory25Extensions(t *testing.T) {
 	s := startManaged(t, t.TempDir(), `acl { enable_strict_permissions = false }`)
 	_, token := s.token(`service "db" { policy = "write" intentions = "write" }`)
-	const extension = `"EnvoyExtensions": [{"Name": "builtin/property-override", "Arguments": {"Patches": [{"ResourceFilter": {"ResourceType": "cluster", "Services": [{"Name": "web"}]}, "Op": "add", "Path": "/x", "Value": 1}]}}]`
+	const extension = `"EnvoyExtensions": [{"Name": "builtin/property-override", "Arguments": {"Patches": [{"Op": "add", "Path": "/respect_dns_ttl", "Value": true,
+		"ResourceFilter": {"ResourceType": "cluster", "TrafficDirection": "outbound", "Services": [{"Name": "web"}]}}]}}]`
 	for body, wanted := range map[string]int{
 		`{"Kind": "service-defaults", "Name": "db", "Protocol": "http", ` + extension + `}`:                      http.StatusOK,
 		`{"Kind": "service-defaults", "Name": "web", "Protocol": "http", ` + extension + `}`:                     http.StatusForbidden,

@@ -136,6 +136,9 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
+	if err := admitProxies(d.Proxy, sidecarProxy(d)); err != nil {
+		return nil, err
+	}
 	request := h.registryRequest(r).Resolved(az)
 	if len(readOnly) > 0 {
 		read := registry.ReadService{Definition: d}
@@ -153,9 +156,7 @@ func (h agentServiceHandler) register(w http.ResponseWriter, r *http.Request) (a
 		return nil, err
 	}
 	h.warnOfProxySettings(d.Name, d.Proxy)
-	if d.Connect != nil && d.Connect.SidecarService != nil {
-		h.warnOfProxySettings(d.Name, d.Connect.SidecarService.Proxy)
-	}
+	h.warnOfProxySettings(d.Name, sidecarProxy(d))
 	return emptyResponse(w, nil)
 }
 

@@ -15,6 +15,7 @@ type entryView struct {
 
 	version0        bool       // set while applying a version 0 command: see CommandVersion
 	strict          bool       // also enforce the rules for new requests; never set in Apply
+	newListeners    bool       // also enforce the rule of admitListeners; never set in Apply
 	consulRule      consulRule // also enforce this rule; never set in Apply
 	defaultProtocol string     // cached from proxy-defaults
 
@@ -171,7 +172,7 @@ func (s *entryView) checkIngress(e *Entry) error {
 			if service.Name == wildcard {
 				continue
 			}
-			if p := s.protocol(service.Name); p != l.Protocol && (l.Protocol != "tcp" || s.consulRule == exactTCPListeners) {
+			if p := s.protocol(service.Name); p != l.Protocol && (l.Protocol != "tcp" || s.needsTCP(service.Name)) {
 				return invalidf("service %q has protocol %q, which does not match defined listener protocol %q", service.Name, p, l.Protocol)
 			}
 		}

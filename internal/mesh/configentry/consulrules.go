@@ -8,7 +8,7 @@ import (
 	"lictor/internal/state"
 )
 
-// A consulRule is a rule that Consul has and Lictor does not. A Consul secondary datacenter validates the entries that it
+// A consulRule is a rule that Consul has, and that entries in Lictor can break. A Consul secondary datacenter validates the entries that it
 // replicates. If it rejects one, it keeps the former version and delays all other entries by up to two minutes. Zero means no rule.
 type consulRule int
 

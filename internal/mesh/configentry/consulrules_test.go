@@ -31,10 +31,7 @@ func TestConsulRulesApplyOnlyWithAConsulSecondary(t *testing.T) {
 		{[]string{allHTTP, webInherits}, webPermissions, notL7},
 		{[]string{allHTTP, webPermissions}, webInherits, notL7},
 		{[]string{allHTTP, webInherits}, webRouter, "inconsistent protocols"},
-		{[]string{allHTTP}, webTCPListener, listener},
 		{[]string{allHTTP, webInherits}, webTCPListener, listener},
-		{[]string{webTCPListener}, allHTTP, listener},
-		{[]string{webTCPListener}, webHTTP, listener},
 	} {
 		for _, federated := range []bool{false, true} {
 			s := newService(t)
@@ -52,12 +49,25 @@ func TestConsulRulesApplyOnlyWithAConsulSecondary(t *testing.T) {
 	}
 }
 
+func TestTCPListenerNeedsTCPService(t *testing.T) {
+	for _, writes := range [][2]string{{allHTTP, webTCPListener}, {webHTTP, webTCPListener}, {webTCPListener, allHTTP}, {webTCPListener, webHTTP}} {
+		s := newService(t)
+		s.mustWrite(t, writes[0])
+		if got := s.write(t, writes[1]); !strings.Contains(got, `does not match defined listener protocol "tcp"`) {
+			t.Errorf("%s after %s: got %q", writes[1], writes[0], got)
+		}
+
+		s.bootstrap(t, writes[1]) // stored entries load, and block neither a rewrite nor their repair
+		s.mustWrite(t, writes[0], writes[1], `{"Kind":"service-defaults","Name":"web","Protocol":"tcp"}`)
+	}
+}
+
 func TestConsulRulesCoverDeletionsAndSingleIntentions(t *testing.T) {
 	s := newService(t)
 	s.HasConsulSecondary = func() bool { return true }
 	s.mustWrite(t, allHTTP, `{"Kind":"service-defaults","Name":"web","Protocol":"tcp"}`, webTCPListener, `{"Kind":"service-defaults","Name":"api"}`)
 	_, err := s.Delete(t.Context(), acl.AllowAll(), &Delete{Kind: ServiceDefaults, Name: "web"})
-	if !strings.Contains(fmt.Sprint(err), "Consul datacenter") {
+	if !strings.Contains(fmt.Sprint(err), "does not match defined listener protocol") {
 		t.Errorf("a deletion that changes the protocol behind a tcp listener: %v", err)
 	}
 	change := &ChangeIntention{Verb: UpsertIntention, Destination: "api", Source: `{"Name":"a","Permissions":[{"Action":"deny","HTTP":{"PathPrefix":"/"}}]}`}

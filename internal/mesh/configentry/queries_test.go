@@ -50,7 +50,7 @@ func TestCLIJSONMatchesAPIClient(t *testing.T) {
 		entryJSON(ServiceResolver, `"ConnectTimeout":"1s","Subsets":{"a":{}}`),
 		entryJSON(ServiceRouter, `"Routes":[{"Destination":{"IdleTimeout":"1m"}}]`),
 		entryJSON(ServiceIntentions, `"Sources":[{"Name":"a","Action":"deny"}]`),
-		entryJSON(IngressGateway, `"Defaults":{},"Listeners":[{"Port":1,"Services":[{"Name":"a"}]}]`),
+		entryJSON(IngressGateway, `"Defaults":{},"Listeners":[{"Port":1,"Protocol":"http","Services":[{"Name":"a"}]}]`),
 		entryJSON(TerminatingGateway, `"Services":[{"Name":"a"}]`),
 		entryJSON(APIGateway, `"Listeners":[{"Port":1,"Protocol":"http"}]`),
 		entryJSON(HTTPRoute, `"Rules":[{"Services":[{"Name":"a"}]}]`))

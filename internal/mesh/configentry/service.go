@@ -37,7 +37,7 @@ type Service struct {
 	Logger *slog.Logger
 	// Warnings throttles repeated warnings. It must be set if Logger is.
 	Warnings *ratelimit.Throttle
-	// CheckExtension, if set, returns why proxies cannot apply an extension. Put only logs that.
+	// CheckExtension, if set, returns why proxies cannot apply an extension.
 	CheckExtension func(catalog.EnvoyExtension) error
 	// AfterWrite, if set, runs after Put or Delete is applied and before it returns.
 	AfterWrite func(ctx context.Context, kind string)
@@ -72,6 +72,9 @@ func (s *Service) Put(ctx context.Context, az acl.Authorizer, p *Put) (bool, err
 		if err := (&entryView{tx: s.Log.DB().ReadUnwatched()}).checkDependencies(&p.Entry, c); err != nil {
 			return false, err
 		}
+		if err := AdmitExtensions(extensionsOf(c), s.CheckExtension); err != nil {
+			return false, err
+		}
 	}
 	inheritStatus(s.Log.DB().ReadUnwatched(), &p.Entry, c)
 	if err := p.Entry.setContent(c); err != nil {
@@ -102,6 +105,9 @@ func (s *Service) admitPut(tx *state.Tx, p *Put) error {
 	if err := (&entryView{tx: tx, put: &p.Entry}).admitChange(&p.Entry); err != nil {
 		return err
 	}
+	if err := (entryView{tx: tx, put: &p.Entry}).admitListeners(&p.Entry); err != nil {
+		return err
+	}
 	return s.admitForConsul(entryView{tx: tx, put: &p.Entry}, &p.Entry)
 }
 
@@ -115,6 +121,9 @@ func (s *Service) admitDelete(tx *state.Tx, d *Delete) error {
 		return nil
 	}
 	if err := (&entryView{tx: tx, deleted: old}).admitChange(old); err != nil {
+		return err
+	}
+	if err := (entryView{tx: tx, deleted: old}).admitListeners(old); err != nil {
 		return err
 	}
 	return s.admitForConsul(entryView{tx: tx, deleted: old}, old)

@@ -4,8 +4,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"slices"
-
-	"lictor/catalog"
 )
 
 // warnings lists settings of a valid entry that are accepted for compatibility but are probably mistakes, or have no effect.
@@ -39,23 +37,6 @@ func warnings(name string, c Content) (w errorList) {
 		}
 	case *Provider:
 		return c.JSONWebKeySet.warnings()
-	}
-	return w
-}
-
-// extensionWarnings lists the Envoy extensions of an entry that proxies cannot apply.
-func (s *Service) extensionWarnings(c Content) (w errorList) {
-	var all []Extension
-	switch c := c.(type) {
-	case *ProxySettings:
-		all = c.EnvoyExtensions
-	case *ServiceSettings:
-		all = c.EnvoyExtensions
-	}
-	for i := 0; i < len(all) && s.CheckExtension != nil; i++ {
-		if err := s.CheckExtension(catalog.EnvoyExtension(all[i])); err != nil {
-			w.addf("proxies cannot apply EnvoyExtensions[%d][%.64s], and may deny traffic: %.512v", i, all[i].Name, err)
-		}
 	}
 	return w
 }

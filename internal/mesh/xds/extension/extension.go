@@ -13,7 +13,7 @@ import (
 )
 
 // ErrUnsupported means that Lictor does not implement an extension.
-var ErrUnsupported = errors.New("the extension is not supported")
+var ErrUnsupported = configentry.ErrUnsupportedExtension
 
 // An Extension has valid arguments.
 type Extension interface {
