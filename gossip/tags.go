@@ -42,7 +42,7 @@ const (
 // Lictor-only tags, besides those in releasetags.go. They are gossiped but hidden from Member.Tags.
 const (
 	tagClusterID       = "cid"
-	tagLegacyReconnect = "rto" // like rc_tm, which Lictor 0.1.0 and 0.2.0 do not read
+	tagLegacyReconnect = "rto" // like rc_tm; 0.12.0 reads it
 	tagTransport       = "wt"
 	tagLictor          = "lictor"
 	tagRegistration    = "cr"
@@ -67,17 +67,16 @@ type Tags struct {
 	// Build is the release and its revision, as "1.21.4:abcdef12".
 	Build   string
 	Segment string
-	// Lictor is the product tag. Consul and Lictor 0.1.0 do not send it.
+	// Lictor is the product tag. Consul does not send it.
 	Lictor bool
-	// Release is the agent's Lictor release, such as "0.4.0". It is empty for Consul and for Lictor 0.1.0, whose tags can be equal.
-	// Only 0.4.0 and later can be encoded.
+	// Release is the agent's Lictor release, such as "1.2.3". It is empty for Consul.
 	Release string
 	// ClusterID is generated at bootstrap. Agents with different IDs reject each other. An empty ID matches every cluster.
 	ClusterID string
 	// ReconnectTimeout is how long other members retry this agent after it fails. Zero defers to their configuration.
 	ReconnectTimeout time.Duration
 	Versions         Versions
-	// ClusterRegistration marks an agent of release 0.4.0 or later that has cluster_registration enabled.
+	// ClusterRegistration marks an agent that has cluster_registration enabled.
 	ClusterRegistration bool
 
 	Ports Ports
@@ -101,8 +100,7 @@ type Tags struct {
 	Sources Sources
 }
 
-// Sources names the datacenters that a server may hold replicas of, as ",dc1,dc2,". The zero value means unknown, as for Consul
-// and for releases before 0.5.0.
+// Sources names the datacenters that a server may hold replicas of, as ",dc1,dc2,". The zero value means unknown, as for Consul.
 type Sources string
 
 // SourcesOf returns the Sources for a list of datacenters, which may be empty.

@@ -99,7 +99,7 @@ func enrollmentRoutes(s *Server) []route {
 			Response:   true,
 		})),
 		on("/v1/operator/cluster/adopt", bind(put, h.adopt, spec.Operation{
-			Summary:    "Turn on enrollment with the CA that the agents already trust. This ends rollback to Consul and to releases without enrollment.",
+			Summary:    "Turn on enrollment with the CA that the agents already trust. This ends the way back to Consul.",
 			Permission: admin,
 			Features:   spec.Datacenter,
 			Request:    enrollment.AdoptRequest{},

@@ -233,7 +233,7 @@ func operatorRoutes(s *Server) []route {
 			Response:   true,
 		})),
 		on("/v1/operator/upgrade", bind(get, h.upgradeStatus, spec.Operation{
-			Summary:    "Read the [upgrade status](../operations/upgrade.md): each server's release, the features in use and those that await finalization.",
+			Summary:    "Read the [upgrade status](../operations/upgrade.md): each server's release, and the oldest release for a rollback.",
 			Permission: "`operator:read`.",
 			Features:   spec.Datacenter,
 			Response:   raftstore.UpgradeStatus{},

@@ -377,49 +377,44 @@ func TestOriginHidesNodes(t *testing.T) {
 	})
 }
 
+var errConsulServers = reason.With(rpc.Errorf(rpc.NotImplemented, "this needs Lictor servers"), reason.NeedsLictor)
+
 func TestServersWithoutInstancesQuery(t *testing.T) {
-	for name, lacks := range map[string]error{
-		"0.4.0":  rpc.Unknown("query", InstancesQuery.Name),
-		"Consul": reason.With(rpc.Errorf(rpc.NotImplemented, "this needs Lictor servers"), reason.NeedsLictor),
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t)
-				agent := c.newAgent()
-				c.register(0, "web", catalog.Passing)
-				c.register(1, "web", catalog.Passing)
-				c.define(Query{Name: "web", Token: "stored", Service: Service{Service: "web"}})
-				c.restart(lacks, false)
-				c.expect(agent, "Node0 Node1")
-				c.setRules("stored", readAll+`node "Node1" { policy = "deny" }`)
-				c.expect(agent, "Node0")
-				if n := c.requests.Load(); n != 1 {
-					t.Errorf("%d requests for the missing query, want 1", n)
-				}
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		agent := c.newAgent()
+		c.register(0, "web", catalog.Passing)
+		c.register(1, "web", catalog.Passing)
+		c.define(Query{Name: "web", Token: "stored", Service: Service{Service: "web"}})
+		c.restart(errConsulServers, false)
+		c.expect(agent, "Node0 Node1")
+		c.setRules("stored", readAll+`node "Node1" { policy = "deny" }`)
+		c.expect(agent, "Node0")
+		if n := c.requests.Load(); n != 1 {
+			t.Errorf("%d requests for the missing query, want 1", n)
+		}
 
-				c.restart(lacks, true)
-				time.Sleep(probeInterval)
-				c.expect(agent, "Node0") // the probe fails
+		c.restart(errConsulServers, true)
+		time.Sleep(probeInterval)
+		c.expect(agent, "Node0") // the probe fails
 
-				c.restart(nil, false)
-				time.Sleep(probeInterval)
-				c.expect(agent, "Node0")
-				if old, _ := agent.hasOldServers(""); old {
-					t.Error("the agent has not noticed the upgrade")
-				}
-				c.restart(nil, true)
-				c.expect(agent, "Node0")
+		c.restart(nil, false)
+		time.Sleep(probeInterval)
+		c.expect(agent, "Node0")
+		if old, _ := agent.hasOldServers(""); old {
+			t.Error("the agent has not noticed the upgrade")
+		}
+		c.restart(nil, true)
+		c.expect(agent, "Node0")
 
-				c.restart(lacks, false) // a rollback
-				c.setRules("stored", readAll)
-				c.expect(agent, "Node0 Node1")
-			})
-		})
-	}
+		c.restart(errConsulServers, false) // a rollback
+		c.setRules("stored", readAll)
+		c.expect(agent, "Node0 Node1")
+	})
 }
 
 func TestSubscribe(t *testing.T) {
-	for _, lacks := range []error{nil, rpc.Unknown("query", InstancesQuery.Name)} {
+	for _, lacks := range []error{nil, errConsulServers} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t)
 			c.restart(lacks, false)

@@ -64,7 +64,7 @@ func TestRestart(t *testing.T) {
 		"exit 3":                      "exit code 3",
 		"kill -9 $$":                  "a signal ended it",
 		"exit 0":                      "not a Lictor binary",
-		`echo " agent"`:               "put them in acl.tokens",
+		`echo " agent"`:               "not a Lictor binary",
 		`printf " agent\n restart\n"`: "does not know the agent's flag -config-dir",
 	} {
 		client.install(script)
@@ -112,5 +112,5 @@ func TestRestartFailures(t *testing.T) {
 
 	older := httptest.NewServer(http.NotFoundHandler())
 	defer older.Close()
-	im.restart(1, "needs Lictor 0.6.0", "-http-addr="+older.URL)
+	im.restart(1, "which needs Lictor", "-http-addr="+older.URL)
 }

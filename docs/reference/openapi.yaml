@@ -5017,7 +5017,7 @@ paths:
   /v1/operator/cluster/adopt:
     put:
       description: |-
-        Turn on enrollment with the CA that the agents already trust. This ends rollback to Consul and to releases without enrollment.
+        Turn on enrollment with the CA that the agents already trust. This ends the way back to Consul.
 
         Permission: `acl:write` and `operator:write`.
       operationId: putOperatorClusterAdopt
@@ -5362,7 +5362,7 @@ paths:
   /v1/operator/gateway-federation/enable:
     post:
       description: |-
-        Let `connect.enable_mesh_gateway_wan_federation` take effect in a datacenter that was not founded with it. This [ends rollback](../operations/upgrade.md#what-ends-rollback) to 0.9.0. Returns 400 if a server is down, is not upgraded or lacks the key.
+        Let `connect.enable_mesh_gateway_wan_federation` take effect in a datacenter that was not founded with it. Returns 400 if a server is down or lacks the key.
 
         Permission: `operator:write`.
       operationId: postOperatorGatewayFederationEnable
@@ -5706,7 +5706,7 @@ paths:
   /v1/operator/upgrade:
     get:
       description: |-
-        Read the [upgrade status](../operations/upgrade.md): each server's release, the features in use and those that await finalization.
+        Read the [upgrade status](../operations/upgrade.md): each server's release, and the oldest release for a rollback.
 
         Permission: `operator:read`.
       operationId: getOperatorUpgrade
@@ -5719,7 +5719,7 @@ paths:
               schema: {$ref: '#/components/schemas/RaftUpgradeStatus'}
           description: Success.
         default: {$ref: '#/components/responses/Error'}
-      summary: 'Read the upgrade status: each server''s release, the features in use and those that await finalization'
+      summary: 'Read the upgrade status: each server''s release, and the oldest release for a rollback'
       tags: [Operator]
   /v1/operator/upgrade/finalize:
     post:
@@ -6302,7 +6302,7 @@ paths:
           in: query
           name: format
           schema: {type: string}
-        - description: 'With `format=consul`, the version to export for, such as `1.16.4`. Check that `X-Lictor-Snapshot-Consul-Version` is set: older agents ignore the parameter.'
+        - description: 'With `format=consul`, the version to export for, such as `1.16.4`. Check that `X-Lictor-Snapshot-Consul-Version` is set: Consul ignores the parameter.'
           in: query
           name: consul-version
           schema: {type: string}

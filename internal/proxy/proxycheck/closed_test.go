@@ -13,7 +13,7 @@ func TestClosedProxies(t *testing.T) {
 	const (
 		lua     = `{"Name":"builtin/lua","Arguments":{"Listener":"outbound","Script":"("}}`
 		wasm    = `{"Name":"builtin/wasm"}`
-		members = `[{"Name":"a","Release":"0.8.0","Tags":{"dc":"dc1"}},{"Name":"b","Release":"0.8.0","Tags":{"dc":"dc1"}},{"Name":"consul"}]`
+		members = `[{"Name":"a","Release":"0.13.0","Tags":{"dc":"dc1"}},{"Name":"b","Release":"0.13.0","Tags":{"dc":"dc1"}},{"Name":"consul"}]`
 		gauges  = `{"Gauges":[{"Name":"consul.a.xds.server.proxyClosed","Value":1,"Labels":{"proxy":"p","direction":"outbound","extension":"builtin/lua"}}]}`
 	)
 	proxy := func(node, id, extension string) string {

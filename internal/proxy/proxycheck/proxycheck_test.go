@@ -47,7 +47,7 @@ func checkEntry(t *testing.T, text string, agent fakeAgent) Report {
 const (
 	jwtEntry    = `{"Kind":"service-intentions","Name":"web","JWT":{"Providers":[{"Name":"idp"}]}}`
 	globalEntry = `{"Kind":"proxy-defaults","Name":"global","Config":{"envoy_local_cluster_json":"{}"}}`
-	newAgent    = `{"Name":"new","Release":"0.4.0","Tags":{"dc":"dc1"}}`
+	newAgent    = `{"Name":"new","Release":"0.13.0","Tags":{"dc":"dc1"}}`
 	mixedAgents = `[` + newAgent + `,{"Name":"Old","Release":"0.3.0","Tags":{"dc":"dc1"}},{"Name":"consul","Tags":{"dc":"dc1"}}]`
 )
 

@@ -45,12 +45,10 @@ func NewHistoryEnable(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		s.Prefix = prefix
-		warn := c.WatchRollback(ctx, cl)
 		if err := cl.Put(ctx, prefixPath(settingsPath, prefix), nil, s); err != nil {
 			return historyError("enabling KV history", err)
 		}
 		c.Printf("Success! Enabled KV history for prefix: %s\n", args[0])
-		warn()
 		return nil
 	}
 }
@@ -95,7 +93,7 @@ func NewHistoryList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		defer c.ExplainList(cl, len(settings) == 0)
 		rows := [][]string{{"Prefix", "MaxRevisions", "MaxAge", "MaxBytes", "Bytes", "Held", "Evicted"}}
 		for _, s := range settings {
-			usage := []string{"-", "-", "-"} // an older server reports none
+			usage := []string{"-", "-", "-"}
 			if u := s.Usage; u != nil {
 				usage = []string{fmt.Sprint(u.Bytes), fmt.Sprint(u.HeldBytes), fmt.Sprint(u.Evicted)}
 				if u.Evicted > 0 {

@@ -11,13 +11,12 @@ import (
 
 // unmarshalMsgAllowed lists the files that may call or define UnmarshalMsg directly, each with the reason why that is safe.
 var unmarshalMsgAllowed = map[string]string{
-	"internal/rpc/codec.go":         "validates the lengths first",
-	"internal/acl/listing.go":       "called by package rpc after validation",
-	"catalog/listing.go":            "called by package rpc after validation",
-	"gossip/userevent/userevent.go": "an event contains no lists",
-	"internal/state/snapshot.go":    "the whole row has already been read, element by element",
-	"kv/json.go":                    "rpc.Decode accepted the same bytes when the list arrived",
-	"raftstore/codec.go":            "Raft log entries are encoded by servers",
+	"internal/rpc/codec.go":      "validates the lengths first",
+	"internal/acl/listing.go":    "called by package rpc after validation",
+	"catalog/listing.go":         "called by package rpc after validation",
+	"internal/state/snapshot.go": "the whole row has already been read, element by element",
+	"kv/json.go":                 "rpc.Decode accepted the same bytes when the list arrived",
+	"raftstore/codec.go":         "Raft log entries are encoded by servers",
 }
 
 // Generated decoders allocate as many elements as a message declares. Untrusted input must therefore go through rpc.Decode, which
