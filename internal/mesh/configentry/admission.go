@@ -1,9 +1,13 @@
 package configentry
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 
+	"golang.org/x/net/http/httpguts"
+
+	"lictor/internal/mesh/re2"
 	"lictor/internal/state"
 )
 
@@ -51,13 +55,42 @@ func (s *Source) admit(i int) error {
 		if p.HTTP == nil {
 			return invalidf("Sources[%d].Permissions[%d].HTTP is required", i, j)
 		}
-		for _, m := range p.HTTP.Methods {
-			if m = strings.ToUpper(m); !isHTTPMethod(m) {
-				return invalidf("Sources[%d].Permissions[%d].HTTP.Methods contains an invalid method %q", i, j, m)
-			}
+		if err := p.HTTP.admit(); err != nil {
+			return invalidf("Sources[%d].Permissions[%d].%v", i, j, err)
 		}
 	}
 	return nil
+}
+
+// admit refuses criteria that a proxy cannot evaluate, or that no request meets by mistake. Its errors start with the field's name.
+func (h *HTTPPermission) admit() error {
+	for _, m := range h.Methods {
+		if m = strings.ToUpper(m); !isHTTPMethod(m) {
+			return fmt.Errorf("HTTP.Methods contains an invalid method %q", m)
+		}
+	}
+	for _, path := range [][2]string{{"PathExact", h.PathExact}, {"PathPrefix", h.PathPrefix}, {"PathRegex", h.PathRegex}} {
+		if field, value := path[0], path[1]; value != strings.TrimSpace(value) {
+			return fmt.Errorf("HTTP.%s %.64q starts or ends with white space, which no request's path has", field, value)
+		}
+	}
+	if err := re2.Check(h.PathRegex); err != nil {
+		return fmt.Errorf("HTTP.PathRegex is not a valid regular expression: %w", err)
+	}
+	for k, header := range h.Header {
+		if header.Name != "" && !ValidHeaderName(header.Name) {
+			return fmt.Errorf("HTTP.Header[%d].Name %.64q is not a valid header name", k, header.Name)
+		}
+		if err := re2.Check(header.Regex); err != nil {
+			return fmt.Errorf("HTTP.Header[%d].Regex is not a valid regular expression: %w", k, err)
+		}
+	}
+	return nil
+}
+
+// ValidHeaderName reports whether a request can have a header or pseudo-header of this name.
+func ValidHeaderName(name string) bool {
+	return httpguts.ValidHeaderFieldName(strings.TrimPrefix(name, ":"))
 }
 
 // admit validates the source that the command writes. An upsert cannot store Meta, so it may only repeat the stored Meta.

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"lictor/internal/acl"
 )
 
 func (s *Service) mustWrite(t testing.TB, entries ...string) {
@@ -40,6 +42,31 @@ func entryJSON(kind, fields string) string {
 	return fmt.Sprintf(`{"Kind":%q,"Name":"web",%s}`, kind, fields)
 }
 
+func denyOf(criteria string) string {
+	return `"Sources":[{"Name":"a","Permissions":[{"Action":"deny","HTTP":{` + criteria + `}}]}]`
+}
+
+func TestInvalidStoredIntentionBlocksOnlyItself(t *testing.T) {
+	s := newService(t)
+	s.mustWrite(t, webHTTP)
+	if err := s.replay(t, entryJSON(ServiceIntentions, denyOf(`"PathRegex":"("`))); err != nil {
+		t.Fatal(err)
+	}
+	upsert := func(h *HTTPPermission) error {
+		change, err := Exact(&Intention{SourceName: "b", DestinationName: "web", Permissions: []*Permission{{Action: Deny, HTTP: h}}}, UpsertIntention)
+		if err == nil {
+			_, err = s.ChangeIntention(t.Context(), acl.AllowAll(), change)
+		}
+		return err
+	}
+	if err := upsert(&HTTPPermission{Header: []HeaderPermission{{Name: ":authority", Present: true}}}); err != nil {
+		t.Errorf("a valid intention beside the stored one: %v", err)
+	}
+	if err := upsert(&HTTPPermission{PathPrefix: "/admin "}); err == nil || !strings.Contains(err.Error(), "white space") {
+		t.Errorf("an invalid one: got %v", err)
+	}
+}
+
 func TestInvalidRequestsStillApplyFromTheLog(t *testing.T) {
 	const mismatch = `service "db" has "tcp" which is not "http"`
 	for _, c := range []struct{ kind, fields, want string }{
@@ -60,6 +87,12 @@ func TestInvalidRequestsStillApplyFromTheLog(t *testing.T) {
 		{ServiceSplitter, `"Splits":[{"Weight":100,"Service":"API"}]`, "circular splits"},
 		{ServiceIntentions, `"JWT":{}`, "At least one source is required"},
 		{ServiceIntentions, `"Sources":[{"Name":"a","Permissions":[{"Action":"allow","JWT":{}}]}]`, "HTTP is required"},
+		{ServiceIntentions, denyOf(`"PathRegex":"/a("`), "Sources[0].Permissions[0].HTTP.PathRegex is not a valid regular expression: error parsing regexp"},
+		{ServiceIntentions, denyOf(`"Header":[{"Name":"a","Regex":"\\p{Letter}"}]`), "Header[0].Regex is not a valid regular expression: RE2 has no"},
+		{ServiceIntentions, denyOf(`"Header":[{"Name":"x-user: ","Present":true}]`), `Header[0].Name "x-user: " is not a valid header name`},
+		{ServiceIntentions, denyOf(`"PathExact":"/admin\n"`), `PathExact "/admin\n" starts or ends with white space`},
+		{ServiceIntentions, denyOf(`"PathPrefix":"/admin\u00a0"`), "PathPrefix"},
+		{ServiceIntentions, denyOf(`"PathRegex":" /admin"`), `PathRegex " /admin" starts or ends with white space`},
 	} {
 		s := newService(t)
 		s.mustWrite(t, webHTTP)
@@ -180,6 +213,7 @@ func TestBootstrapAcceptsEntriesThatTheAPIRejects(t *testing.T) {
 		{ProxyDefaults, `"EnvoyExtensions":[{"Name":"mine"}],"AccessLogs":{"JSONFormat":"{"}`, "mine"},
 		{ServiceIntentions, `"JWT":{"Providers":[{"Name":"p"}]}`, "Providers"},
 		{ServiceIntentions, `"Sources":[{"Name":"a","Permissions":[{"Action":"deny","HTTP":{"Methods":["TAKE"]}}]}]`, `"Precedence":9`},
+		{ServiceIntentions, denyOf(`"PathRegex":"( "`), `"PathRegex":"( "`},
 	} {
 		s := newService(t)
 		if c.kind != ServiceDefaults {

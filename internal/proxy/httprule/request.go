@@ -12,7 +12,7 @@ import (
 	"net/http"
 	"strings"
 
-	"golang.org/x/net/http/httpguts"
+	"lictor/internal/mesh/configentry"
 )
 
 // A Request is the part of an HTTP request that rules can match.
@@ -46,7 +46,7 @@ const (
 // headerKey returns the key of a header that a rule names.
 func headerKey(name string) (string, error) {
 	switch {
-	case !httpguts.ValidHeaderFieldName(strings.TrimPrefix(name, ":")):
+	case !configentry.ValidHeaderName(name):
 		return "", fmt.Errorf("invalid header name %q", name)
 	case name[0] == ':':
 		return strings.ToLower(name), nil
