@@ -5,6 +5,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -38,6 +39,28 @@ func TestUnusableProviderDeniesWithWarning(t *testing.T) {
 		}
 		if filters, err := p.HTTPFilters(); err != nil || len(filters) != 1 || len(p.rules(true).Policies) > 0 {
 			t.Errorf("%s: got %v, %v, want only an RBAC filter that allows nothing", want, filters, err)
+		}
+	}
+}
+
+func TestHostOfRemoteKeysIsVerifiedWithTrustedCA(t *testing.T) {
+	for host, want := range map[string]string{"IdP.test.": "DNS idp.test", "192.0.2.1": "IP_ADDRESS 192.0.2.1", "[2001:DB8:0::1]": "IP_ADDRESS 2001:db8::1"} {
+		keys := new(configentry.KeySet)
+		text := `{"Remote":{"URI":"https://` + host + `/keys","JWKSCluster":{"TLSCertificates":{"TrustedCA":{"Filename":"/ca.pem"}}}}}`
+		if err := json.Unmarshal([]byte(text), keys); err != nil {
+			t.Fatal(err)
+		}
+		clusters, err := JWKSClusters(policyWithKeys(keys).Providers)
+		if err != nil {
+			t.Fatal(err)
+		}
+		tls := new(tlsv3.UpstreamTlsContext)
+		if err := clusters[0].TransportSocket.GetTypedConfig().UnmarshalTo(tls); err != nil {
+			t.Fatal(err)
+		}
+		names := tls.CommonTlsContext.GetValidationContext().MatchTypedSubjectAltNames
+		if len(names) != 1 || names[0].SanType.String()+" "+names[0].Matcher.GetExact() != want {
+			t.Errorf("%s: got %v", host, names)
 		}
 	}
 }
