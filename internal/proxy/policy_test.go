@@ -171,7 +171,7 @@ func TestDefaultPolicyBehindWildcard(t *testing.T) {
 			t.Errorf("%s: warnings are %q", name, p.warnings)
 		}
 	}
-	if _, err := preparePolicy(t, authorizeClient(t, oldAgent(matched, nil)), "db", []intention{}); err == nil {
+	if _, err := preparePolicy(t, authorizeClient(t, oldAgent(matched, nil)), "db", []*configentry.Intention{}); err == nil {
 		t.Error("a wildcard intention that is missing from the list was taken for the default policy")
 	}
 }

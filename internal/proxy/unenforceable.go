@@ -59,14 +59,8 @@ func UnenforceableRoutes(service string, response json.RawMessage) (problems []P
 }
 
 func inboundDenials(s *Settings, rules Rules) []string {
-	var list []intention
-	for _, i := range rules.Intentions {
-		list = append(list, intention{
-			SourceName: i.SourceName, SourcePeer: i.SourcePeer, DestinationName: i.DestinationName, Action: i.Action, Permissions: i.Permissions, JWT: i.JWT,
-		})
-	}
 	var intentions intentionSet
-	intentions.compile(list)
+	intentions.compile(rules.Intentions)
 	p := newPolicy(s, &intentions, rules.JWT)
 	if p.denyAll != nil {
 		return []string{fmt.Sprintf("denying all inbound connections: %v", p.denyAll)}

@@ -16,7 +16,8 @@ import (
 type evaluator struct {
 	spiffeID, path string
 	headers        map[string]string
-	metadata       map[string]string // by slash-separated path
+	lines          map[string][]string // headers whose lines are matched one by one, as from Envoy 1.40
+	metadata       map[string]string   // by slash-separated path
 	compiled       map[string]*regexp.Regexp
 }
 
@@ -73,6 +74,9 @@ func (e evaluator) header(header *routev3.HeaderMatcher) bool {
 	if header.GetPresentMatch() {
 		return present != header.InvertMatch
 	}
+	if lines := e.lines[header.Name]; len(lines) > 0 {
+		return slices.ContainsFunc(lines, func(line string) bool { return e.text(header.GetStringMatch(), line) }) != header.InvertMatch
+	}
 	return present && e.text(header.GetStringMatch(), value) != header.InvertMatch
 }
 
@@ -86,11 +90,21 @@ func (e evaluator) claim(m *matcherv3.MetadataMatcher) bool {
 }
 
 func (e evaluator) text(m *matcherv3.StringMatcher, value string) bool {
+	fold := func(s string) string {
+		if m.IgnoreCase {
+			return strings.ToLower(s)
+		}
+		return s
+	}
 	switch pattern := m.MatchPattern.(type) {
 	case *matcherv3.StringMatcher_Exact:
-		return value == pattern.Exact || m.IgnoreCase && strings.EqualFold(value, pattern.Exact)
+		return fold(value) == fold(pattern.Exact)
 	case *matcherv3.StringMatcher_Prefix:
-		return strings.HasPrefix(value, pattern.Prefix)
+		return strings.HasPrefix(fold(value), fold(pattern.Prefix))
+	case *matcherv3.StringMatcher_Suffix:
+		return strings.HasSuffix(fold(value), fold(pattern.Suffix))
+	case *matcherv3.StringMatcher_Contains:
+		return strings.Contains(fold(value), fold(pattern.Contains))
 	}
 	pattern := m.GetSafeRegex().Regex
 	if e.compiled[pattern] == nil {

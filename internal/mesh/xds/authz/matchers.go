@@ -8,23 +8,32 @@ import (
 	"lictor/internal/mesh/configentry"
 )
 
+// requestRule matches a request as Envoy reads it.
 func requestRule(h *configentry.HTTPPermission) *rbacv3.Permission {
+	return criteriaRule(h, pathRule, headerRule)
+}
+
+// criteriaRule combines the criteria of h, which may be nil. The functions convert those on the path and on a header.
+func criteriaRule(h *configentry.HTTPPermission, path func(*matcherv3.StringMatcher) *rbacv3.Permission,
+	header func(configentry.HeaderPermission) *rbacv3.Permission) *rbacv3.Permission {
 	if h == nil {
 		return allRules()
 	}
 	var rules []*rbacv3.Permission
-	if path := stringMatcher(configentry.HeaderPermission{Exact: h.PathExact, Prefix: h.PathPrefix, Regex: h.PathRegex}); path != nil {
-		rules = append(rules, &rbacv3.Permission{Rule: &rbacv3.Permission_UrlPath{
-			UrlPath: &matcherv3.PathMatcher{Rule: &matcherv3.PathMatcher_Path{Path: path}},
-		}})
+	if m := stringMatcher(configentry.HeaderPermission{Exact: h.PathExact, Prefix: h.PathPrefix, Regex: h.PathRegex}); m != nil {
+		rules = append(rules, path(m))
 	}
-	for _, header := range h.Header {
-		rules = append(rules, headerRule(header))
+	for _, criterion := range h.Header {
+		rules = append(rules, header(criterion))
 	}
 	if len(h.Methods) > 0 {
 		rules = append(rules, headerRule(configentry.HeaderPermission{Name: ":method", Regex: quoteAll(h.Methods)}))
 	}
 	return allRules(rules...)
+}
+
+func pathRule(m *matcherv3.StringMatcher) *rbacv3.Permission {
+	return &rbacv3.Permission{Rule: &rbacv3.Permission_UrlPath{UrlPath: &matcherv3.PathMatcher{Rule: &matcherv3.PathMatcher_Path{Path: m}}}}
 }
 
 func headerRule(h configentry.HeaderPermission) *rbacv3.Permission {

@@ -39,11 +39,11 @@ func peerModel(model intentionmodel.Policy, peer, source string) intentionmodel.
 			wildcards = append(wildcards, i)
 		}
 	}
+	if slices.ContainsFunc(wildcards, func(i *configentry.Intention) bool { return i.Action == "deny" }) {
+		own.Intentions = append(own.Intentions, &configentry.Intention{SourceName: "*", DestinationName: "*", Action: "deny"})
+	}
 	if len(own.Intentions) > 0 || !model.DefaultAllow {
 		return own
-	}
-	if slices.ContainsFunc(wildcards, func(i *configentry.Intention) bool { return i.Action == "deny" }) {
-		return intentionmodel.Policy{}
 	}
 	return intentionmodel.Policy{DefaultAllow: true, Intentions: wildcards}
 }

@@ -33,8 +33,8 @@ func (p Policy) WithoutNormalization(slashes bool) Policy {
 	p.Intentions = slices.Clone(p.Intentions)
 	for n, i := range p.Intentions {
 		if MatchesPaths(i) {
-			stricter := *i
-			stricter.Permissions = slices.Concat(denials, i.Permissions)
+			stricter := *p.complete(i)
+			stricter.Permissions = slices.Concat(denials, stricter.Permissions)
 			p.Intentions[n] = &stricter
 		}
 	}

@@ -53,7 +53,13 @@ var criteria = []struct {
 	{&httpRule{PathRegex: ".*/b"}, func(c Call) bool { return strings.HasSuffix(c.Path, "/b") }},
 	{&httpRule{Header: headerRule{{Name: "team", Exact: "BLUE", IgnoreCase: true}}}, func(c Call) bool { return c.Team == "blue" }},
 	{&httpRule{Header: headerRule{{Name: "team", Present: true, Invert: true}}}, func(c Call) bool { return c.Team == "" }},
-	{&httpRule{Header: headerRule{{Name: "team", Prefix: "bl", Invert: true}}}, func(c Call) bool { return c.Team == "red" }},
+	{&httpRule{Header: headerRule{{Name: "team", Prefix: "bl", Invert: true}}}, func(c Call) bool { return c.Team != "" && !strings.HasPrefix(c.Team, "bl") }},
+	{&httpRule{Header: headerRule{{Name: "team", Exact: "red", Invert: true}}}, func(c Call) bool { return c.Team != "" && c.Team != "red" }},
+	{&httpRule{Header: headerRule{{Name: "team", Suffix: "ed"}}}, func(c Call) bool { return strings.HasSuffix(c.Team, "ed") }},
+	{&httpRule{PathPrefix: "/"}, func(Call) bool { return true }},
+	{&httpRule{PathPrefix: "/a/"}, func(c Call) bool { return strings.HasPrefix(c.Path, "/a/") }},
+	{&httpRule{PathExact: "/b:c"}, func(c Call) bool { return c.Path == "/b:c" }},
+	{&httpRule{PathRegex: "^/[ab]/b$"}, func(c Call) bool { return c.Path == "/a/b" || c.Path == "/b/b" }},
 	{&httpRule{PathRegex: "/a|/b"}, func(c Call) bool { return c.Path == "/a" || c.Path == "/b" }},
 	{&httpRule{PathExact: "/a/b", Methods: []string{"POST"}}, func(c Call) bool { return c.Path == "/a/b" && c.Method == "POST" }},
 	{&httpRule{PathRegex: "("}, nil},
@@ -72,14 +78,32 @@ func meaning(h *httpRule) func(Call) bool {
 
 // Allows decides an HTTP request or, if http is false, a TCP connection. Permissions must come from RandomPolicy.
 func (p Policy) Allows(http bool, c Call) bool {
-	for _, pair := range [][2]string{{c.Source, Destination}, {"*", Destination}, {c.Source, "*"}, {"*", "*"}} {
+	matching := p.matching(c.Source)
+	if len(matching) == 0 {
+		return p.DefaultAllow
+	}
+	i := matching[0]
+	return (http || (i.JWT == nil && i.Permissions == nil)) && decides(i, c, p.DefaultAllow && !p.isAllowListAboveDeny(i))
+}
+
+// matching returns the intentions for a source, in order of precedence.
+func (p Policy) matching(source string) (all []*configentry.Intention) {
+	for _, pair := range [][2]string{{source, Destination}, {"*", Destination}, {source, "*"}, {"*", "*"}} {
 		for _, i := range p.Intentions {
 			if i.SourcePeer == "" && pair == [2]string{i.SourceName, i.DestinationName} {
-				return (http || (i.JWT == nil && i.Permissions == nil)) && decides(i, c, p.DefaultAllow)
+				all = append(all, i)
 			}
 		}
 	}
-	return p.DefaultAllow
+	return all
+}
+
+// isAllowListAboveDeny looks for the deny among the intentions that match all sources of i.
+func (p Policy) isAllowListAboveDeny(i *configentry.Intention) bool {
+	restricts := func(p *configentry.Permission) bool { return p.Action == "deny" || p.JWT != nil }
+	matching := p.matching(i.SourceName)
+	below := slices.IndexFunc(matching, func(i *configentry.Intention) bool { return i.Action != "" })
+	return below > 0 && matching[below].Action == "deny" && !slices.ContainsFunc(i.Permissions, restricts)
 }
 
 func decides(i *configentry.Intention, c Call, defaultAllow bool) bool {
@@ -151,7 +175,7 @@ func RandomStorablePolicy(r *rand.Rand) Policy {
 // RandomCall returns a request that the criteria of RandomPolicy can tell apart from others.
 func RandomCall(r *rand.Rand) Call {
 	return Call{
-		Source: Pick(r, "a", "a.b", "axb", "a|b, (c/d"), Path: Pick(r, "/a", "/a/b", "/b", "/"), Method: Pick(r, "GET", "PUT", "POST"),
+		Source: Pick(r, "a", "a.b", "axb", "a|b, (c/d"), Path: Pick(r, "/a", "/a/b", "/b", "/b:c", "/"), Method: Pick(r, "GET", "PUT", "POST"),
 		Team: Pick(r, "", "blue", "red"), Provider: Pick(r, "", "staff", "guests"), Role: Pick(r, "admin", "user"),
 	}
 }
