@@ -4,6 +4,8 @@ package envoy
 
 import "errors"
 
-func execEnvoy(string, []byte, []string) error {
-	return errors.New("not supported on this platform; use -bootstrap and start Envoy with its output")
-}
+var errNoExec = errors.New("not supported on this platform; use -bootstrap and start Envoy with its output")
+
+func execEnvoy(string, []byte, []string) error { return errNoExec }
+
+func inheritedFile([]byte) (string, error) { return "", errNoExec }

@@ -1,0 +1,66 @@
+package envoy
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+)
+
+// followCA makes Envoy read the CA file again when that is replaced. Otherwise Envoy could not reconnect after a rotation of the agents'
+// CA, and would keep serving with its last intentions. Envoy watches only the files that a secret names.
+func (x *xdsServer) followCA() error {
+	path := x.watchableCAFile()
+	if path == "" {
+		return nil
+	}
+	secret, err := json.Marshal(object{"resources": []object{{
+		"@type":              typePrefix + "envoy.extensions.transport_sockets.tls.v3.Secret",
+		"name":               agentCluster,
+		"validation_context": object{"trusted_ca": object{"filename": path}},
+	}}})
+	if err != nil {
+		return err
+	}
+	if x.caSecret, err = inheritedFile(secret); err != nil {
+		return fmt.Errorf("pass the CA file to Envoy: %w", err)
+	}
+	return nil
+}
+
+// watchableCAFile returns the absolute path of the CA file, or "" if Envoy could not read it or watch its directory.
+func (x *xdsServer) watchableCAFile() string {
+	if x.caFile == "" || runtime.GOOS != "linux" {
+		return ""
+	}
+	path, err := filepath.Abs(x.caFile)
+	if err != nil || !isOrdinaryFile(path) {
+		return ""
+	}
+	if text, err := os.ReadFile(path); err != nil || string(certificatesIn(text)) != x.caPEM { // such as with a byte order mark
+		return ""
+	}
+	directory, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return ""
+	}
+	directory.Close()
+	return path
+}
+
+// isOrdinaryFile excludes pipes, and the directories from which Envoy refuses to read.
+func isOrdinaryFile(path string) bool {
+	target, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return false
+	}
+	for _, refused := range []string{"/dev", "/proc", "/sys"} {
+		if strings.HasPrefix(path, refused) || strings.HasPrefix(target, refused) {
+			return false
+		}
+	}
+	info, err := os.Stat(target)
+	return err == nil && info.Mode().IsRegular()
+}
