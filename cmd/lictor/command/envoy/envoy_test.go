@@ -19,7 +19,7 @@ import (
 // fakeAgent serves the sidecar web-proxy with the given Proxy.Config, and the gateway edge.
 func fakeAgent(t *testing.T, config object) (url string, registered <-chan string) {
 	proxy := object{"Kind": "connect-proxy", "ID": "web-proxy", "Service": "web-proxy", "Datacenter": "dc1", "Port": 21000, "Proxy": object{
-		"DestinationServiceName": "web", "DestinationServiceID": "web1", "Config": config,
+		"DestinationServiceName": "web", "DestinationServiceID": "web1", "LocalServicePort": 8080, "Config": config,
 		"TransparentProxy": object{"OutboundListenerPort": 15002}, "Expose": object{"Checks": true, "Paths": []object{{"ListenerPort": 21600}}},
 	}}
 	edge := object{"Kind": ingressGateway, "ID": "edge", "Service": "edge"}

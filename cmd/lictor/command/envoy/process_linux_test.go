@@ -2,12 +2,16 @@ package envoy
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"lictor/internal/apiclient"
 )
 
 // fakeProgram makes a shell script the only program in PATH and returns its path.
@@ -73,6 +77,36 @@ func TestRedirectTraffic(t *testing.T) {
 `
 	if err != nil || !strings.HasSuffix(got, want) {
 		t.Errorf("got %v and\n%s", err, got)
+	}
+}
+
+func TestRedirectTrafficClosesIPv6(t *testing.T) {
+	got, err := redirect(t, "nsenter", "-proxy-uid 5 -proxy-id web-proxy -exclude-inbound-port 22 -netns /ns")
+	for _, want := range []string{"-F CONSUL_PROXY_INBOUND", "-A CONSUL_PROXY_INBOUND -p tcp --dport 22 -j RETURN",
+		"-A CONSUL_PROXY_INBOUND -p tcp --syn --dport 8080 -j REJECT"} {
+		if err != nil || !strings.Contains(got, "--net=/ns -- ip6tables -w 10 "+want) {
+			t.Errorf("want %s, got %v and\n%s", want, err, got)
+		}
+	}
+}
+
+func TestPermissiveModeComesFromDefaults(t *testing.T) {
+	for _, c := range []struct {
+		service, global string
+		want            bool
+	}{{"", "", false}, {"permissive", "", true}, {"", "permissive", true}, {"strict", "permissive", false}} {
+		agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			modes := map[string]string{"/v1/config/service-defaults/web": c.service, "/v1/config/proxy-defaults/global": c.global}
+			fmt.Fprint(w, encode(object{"MutualTLSMode": modes[r.URL.Path]}))
+		}))
+		t.Cleanup(agent.Close)
+		cl, err := apiclient.New(apiclient.Config{Address: agent.URL})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := (&service{Service: "web"}).isPermissive(t.Context(), cl); got != c.want {
+			t.Errorf("%+v: got %t", c, got)
+		}
 	}
 }
 

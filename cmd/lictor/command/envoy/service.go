@@ -36,6 +36,19 @@ func (s *service) loadAccessLogs(ctx context.Context, cl *apiclient.Client) erro
 	return nil
 }
 
+// isPermissive also reads MutualTLSMode from the defaults, because the agent's service endpoints omit it. A mode that cannot be read
+// is strict.
+func (s *service) isPermissive(ctx context.Context, cl *apiclient.Client) bool {
+	mode := s.Proxy.MutualTLSMode
+	for _, entry := range []string{"service-defaults/" + s.sourceService(), "proxy-defaults/global"} {
+		var defaults struct{ MutualTLSMode string }
+		if mode == "" && cl.Get(ctx, "/v1/config/"+entry, nil, &defaults) == nil {
+			mode = defaults.MutualTLSMode
+		}
+	}
+	return mode == "permissive"
+}
+
 // readProxy reads a proxy from the agent, or from the catalog if node is set.
 func readProxy(ctx context.Context, cl *apiclient.Client, node, id string) (*service, error) {
 	s, err := readService(ctx, cl, node, id)
