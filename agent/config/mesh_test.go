@@ -45,22 +45,3 @@ func TestCAProviderWarnsOnlyIfItCannotStart(t *testing.T) {
 		}
 	}
 }
-
-func TestDefaultDenyWithoutACLsWarns(t *testing.T) {
-	for text, want := range map[string]bool{
-		`acl { default_policy = "deny" }`:                                    true,
-		`acl_default_policy = "deny"`:                                        true,
-		`acl { default_policy = "allow" }`:                                   false,
-		`acl { default_policy = "deny" enabled = true }`:                     false,
-		`acl { default_policy = "deny" } default_intention_policy = "deny"`:  false,
-		`acl { default_policy = "deny" } default_intention_policy = "allow"`: false,
-	} {
-		l, err := loadText(t, "a.hcl", `data_dir = "/x" `+text)
-		if err != nil {
-			t.Fatalf("%s: %v", text, err)
-		}
-		if strings.Contains(strings.Join(l.Warnings, "\n"), "default_intention_policy") != want {
-			t.Errorf("%s: warnings %q", text, l.Warnings)
-		}
-	}
-}

@@ -16,15 +16,16 @@ type callerIntentions struct {
 	client *apiclient.Client
 	caller string
 
-	read    bool                    // matches and readErr are set
-	matches []configentry.Intention // whose source matches the caller, in order of precedence
-	readErr error
+	read        bool                    // matches and readErr are set
+	matches     []configentry.Intention // whose source matches the caller, in order of precedence
+	readErr     error
+	agentDenies *bool // nil until needed
 }
 
 // An intentionVerdict has at most one explanation, with its remedy. It is zero if all calls are allowed.
 type intentionVerdict struct {
 	denial    string // all calls are denied
-	condition string // the decision depends on the request
+	condition string // the decision depends on the request, or on the destination's agent
 	ambiguity string // the token cannot tell those two apart
 }
 
@@ -44,6 +45,22 @@ func (c *callerIntentions) match(ctx context.Context, service string) configentr
 	return configentry.Intention{}
 }
 
+// agentDeniesWithoutACLs reports whether the agent has a default policy that only its Envoys apply. It is false if the token cannot tell.
+func (c *callerIntentions) agentDeniesWithoutACLs(ctx context.Context) bool {
+	if c.agentDenies == nil {
+		var self struct {
+			DebugConfig struct {
+				ACLsEnabled                              bool
+				ACLDefaultPolicy, DefaultIntentionPolicy string
+			}
+		}
+		err := c.client.Get(ctx, "/v1/agent/self", nil, &self)
+		config := self.DebugConfig
+		c.agentDenies = new(err == nil && !config.ACLsEnabled && config.ACLDefaultPolicy == "deny" && config.DefaultIntentionPolicy == "")
+	}
+	return *c.agentDenies
+}
+
 // decide explains the calls to a service in a datacenter, which is empty for the agent's.
 func (c *callerIntentions) decide(ctx context.Context, service, datacenter string) (v intentionVerdict, err error) {
 	match := c.match(ctx, service)
@@ -60,6 +77,9 @@ func (c *callerIntentions) decide(ctx context.Context, service, datacenter strin
 	case err != nil:
 	case check.Allowed && match.JWT != nil:
 		v.condition = fmt.Sprintf("the intention %s depends on the request, which needs a valid JWT. %s", name, read)
+	case check.Allowed && match.Action == "" && c.readErr == nil && c.agentDeniesWithoutACLs(ctx):
+		v.condition = fmt.Sprintf(`no intention allows %s to call %s, and this agent has acl.default_policy = "deny" without ACLs. `+
+			"The Envoys of every agent with that key deny the calls, although lictor intention check allows them. %s", c.caller, service, allow)
 	case check.Allowed:
 	case c.readErr != nil:
 		v.ambiguity = fmt.Sprintf("intentions deny %s, or depend on the request. To tell which, the token needs intention:read on %[1]s: %s", c.caller, c.readErr)

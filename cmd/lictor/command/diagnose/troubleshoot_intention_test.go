@@ -41,6 +41,22 @@ func TestServiceAndProxyAgreeOnIntentions(t *testing.T) {
 	}
 }
 
+func TestDefaultDenyWithoutACLsIsNamed(t *testing.T) {
+	cluster := `{"cluster":{"name":"db","transport_socket":{"typed_config":{"common_tls_context":{"validation_context":` +
+		`{"match_typed_subject_alt_names":[{"matcher":{"exact":"spiffe://x.consul/ns/default/dc/dc1/svc/db"}}]}}}}}}`
+	for settings, named := range map[string]bool{
+		`"ACLDefaultPolicy":"deny"`: true, `"ACLDefaultPolicy":"allow"`: false, `"ACLDefaultPolicy":"deny","DefaultIntentionPolicy":"allow"`: false,
+	} {
+		out, err := runWithMockEnvoy(t, NewTroubleshootProxy, map[string]string{
+			"connect/intentions/check": `{"Allowed":true}`, "connect/intentions/match": `{"web":[]}`, "agent/self": `{"DebugConfig":{` + settings + `}}`,
+			"/config_dump": mockEnvoyDump(mockEnvoyListener("db", `{"cluster":"db"}`), cluster),
+		}, "-upstream-envoy-id=db")
+		if err != nil || strings.Contains(out, "acl.default_policy") != named {
+			t.Errorf("%s: got %v and:\n%s", settings, err, out)
+		}
+	}
+}
+
 func TestUncheckedIntentionIsNoMissingRoute(t *testing.T) {
 	responses := map[string]string{"health/connect/web": sidecarResponse(`"Mode":"transparent"`), "connect/intentions/check": forbiddenResponse}
 	out, _ := diagnoseMesh(t, responses, peerTarget{service: "db"})
