@@ -233,12 +233,13 @@ func TestAPIGateway(t *testing.T) {
 				`},{"Matches":[{"Path":{"Match":"exact","Value":"/a"},"Query":[{"Match":"exact","Name":"q","Value":"1"}]}],"Filters":{"RetryFilter":{"NumRetries":2}},` + toWeb),
 			want: []string{"path:/a,...exact:1...num_retries:2...{prefix:/admin},direct_response:{status:403}...{prefix:/},route:", "JWT filters are not supported"},
 		},
-		"no normalization by default": {
-			spec: listener(""), entries: route(toWeb, mergeSlashes), want: []string{"listener{"}, absent: []string{"normalize_path", "merge_slashes"},
-		},
 		"normalization": {
-			spec: listener(""), config: `"envoy_api_gateway_normalize_requests":true`, entries: route(toWeb, mergeSlashes),
-			want: []string{"normalize_path:true...merge_slashes:true"},
+			spec: listener(""), entries: route(toWeb, mergeSlashes),
+			want: []string{"normalize_path:true...merge_slashes:true"}, absent: []string{"status:400"},
+		},
+		"escaped dot segments before rules for paths": {
+			spec: listener(""), entries: route(`"Matches":[{"Path":{"Match":"prefix","Value":"/public/"}}],` + toWeb),
+			want: []string{"normalize_path:true", "routes:[{match:{safe_regex:...direct_response:{status:400}...{prefix:/public/}"},
 		},
 		"nested split": {
 			spec: listener(""),

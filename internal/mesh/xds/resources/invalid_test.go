@@ -89,7 +89,8 @@ func TestInvalidGatewayValues(t *testing.T) {
 			spec: `"Listeners":[{"Name":"l","Port":80,"Protocol":"http","MaxRequestHeadersKB":9000}]`,
 			entries: []string{`{"Kind":"http-route","Name":"r","Parents":[{"Name":"gw"}],"Rules":[{"Services":[{"Name":"web"}]},
 				{"Matches":[{"Path":{"Match":"regex","Value":"/\\p{ASCII}"}}],"Filters":{"JWT":{"Providers":[{"Name":"idp"}]}},"Services":[{"Name":"web"}]}]}`},
-			want: []string{"listener{name:http", "routes:[{match:{prefix:/},direct_response:{status:403}"}, absent: []string{"max_request_headers_kb:"},
+			want:   []string{"listener{name:http", "{status:400}},{match:{prefix:/},direct_response:{status:403}"},
+			absent: []string{"max_request_headers_kb:"},
 		},
 	})
 }
