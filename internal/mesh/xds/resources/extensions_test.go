@@ -81,7 +81,7 @@ func TestExtensions(t *testing.T) {
 		"required patch out of range": {extensions: patching(true, clusters, "/outlier_detection/max_ejection_percent", "101"),
 			want: []string{"listener{name:api..." + closed, "listener{name:db..." + closed}, absent: []string{"percent:101", inbound + "..." + closed}},
 	} {
-		for _, envoy := range []Series{Unknown, sinceHTTPGuards} {
+		for _, envoy := range []Series{Unknown, sinceGuards} {
 			protocol := map[bool]string{true: "tcp", false: "http"}[c.tcp]
 			snap := sidecarSnapshot(t, `{"Upstreams":[{"DestinationName":"api","LocalBindPort":1},{"DestinationName":"db","LocalBindPort":2}]}`,
 				defaults(c.extensions), `{"Kind":"service-defaults","Name":"db","Protocol":"tcp"}`,

@@ -141,14 +141,14 @@ func discoverySource(filter *corev3.TypedExtensionConfig) *corev3.ExtensionConfi
 	return &corev3.ExtensionConfigSource{ConfigSource: sharedADSSource(), TypeUrls: []string{filter.TypedConfig.TypeUrl}}
 }
 
-// usesGuards reports whether intentions go by ECDS, given the first series that supports it for the protocol.
-func (g *generator) usesGuards(since Series) bool {
-	return g.envoy >= since && !g.snap.InlineIntentions
+// usesGuards reports whether intentions go by ECDS.
+func (g *generator) usesGuards() bool {
+	return g.envoy >= sinceGuards && !g.snap.InlineIntentions
 }
 
 // networkAccess returns the filter that enforces intentions in a TCP chain.
 func (g *generator) networkAccess(chain *listenerv3.FilterChain, spec guardSpec) (*listenerv3.Filter, error) {
-	if !g.usesGuards(sinceNetworkGuards) {
+	if !g.usesGuards() {
 		return spec.policy.NetworkFilter()
 	}
 	filters, err := g.guard(chain, spec)
@@ -160,7 +160,7 @@ func (g *generator) networkAccess(chain *listenerv3.FilterChain, spec guardSpec)
 
 // httpAccess returns the filters that enforce intentions in the connection manager of a chain.
 func (g *generator) httpAccess(chain *listenerv3.FilterChain, spec guardSpec) (all []*hcmv3.HttpFilter, err error) {
-	if !g.usesGuards(sinceHTTPGuards) {
+	if !g.usesGuards() {
 		return spec.policy.HTTPFilters()
 	}
 	filters, err := g.guard(chain, spec)

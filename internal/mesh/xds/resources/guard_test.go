@@ -14,7 +14,7 @@ func TestIntentionsChangeOnlyTheirFilters(t *testing.T) {
 		since       Series
 	}{
 		{"TCP", "{}", nil, 36},
-		{"HTTP", "{}", []string{httpDefaults}, 40},
+		{"HTTP", "{}", []string{httpDefaults}, 36},
 		{"override", ownListener, nil, 36},
 	} {
 		for _, envoy := range []Series{c.since - 1, c.since} {
@@ -33,7 +33,7 @@ func TestIntentionsChangeOnlyTheirFilters(t *testing.T) {
 
 // A default configuration would admit callers while the filter is missing.
 func TestDiscoveredFiltersHaveNoDefault(t *testing.T) {
-	text := renderSet(t, generateFor(t, sidecarSnapshot(t, "{}", httpDefaults), sinceHTTPGuards))
+	text := renderSet(t, generateFor(t, sidecarSnapshot(t, "{}", httpDefaults), sinceGuards))
 	const order = "http_filters:[{name:envoy.filters.http.jwt_authn.intentions,config_discovery:...{name:envoy.filters.http.rbac,config_discovery:...router"
 	if !hasLine(text, order) || hasLine(text, "default_config") {
 		t.Errorf("got\n%s", text)
@@ -41,7 +41,7 @@ func TestDiscoveredFiltersHaveNoDefault(t *testing.T) {
 }
 
 func TestEpochLeavesPlaintextChainAlone(t *testing.T) {
-	set := generateFor(t, sidecarSnapshot(t, `{"Mode":"transparent","MutualTLSMode":"permissive"}`), sinceNetworkGuards)
+	set := generateFor(t, sidecarSnapshot(t, `{"Mode":"transparent","MutualTLSMode":"permissive"}`), sinceGuards)
 	set.Guards[0].SetEpoch("e1")
 	chains := set.Listeners[len(set.Listeners)-1].FilterChains
 	if !hasLine(renderLines(t, "", chains[:1]), "lictor.intentions:{epoch:e1}") || chains[1].Metadata != nil {
@@ -53,14 +53,14 @@ func TestEachLinkedServiceHasItsOwnFilters(t *testing.T) {
 	const spec = `"Services":[{"Name":"db"},{"Name":"legacy"}]`
 	runGatewayCases(t, catalog.TerminatingGateway, map[string]gatewayCase{
 		"TCP and HTTP": {
-			envoy: sinceHTTPGuards, spec: spec,
+			envoy: sinceGuards, spec: spec,
 			entries: []string{`{"Kind":"service-intentions","Name":"db","Sources":[{"Name":"web","Action":"allow"}]}`},
 			want: []string{"filter{name:envoy.filters.network.rbac/db,...svc/web$", "filter{name:envoy.filters.http.rbac/legacy,",
 				"listener{...{name:envoy.filters.network.rbac/db,config_discovery...{name:envoy.filters.http.rbac/legacy,config_discovery"},
 			absent: []string{"filter{name:envoy.filters.http.rbac/legacy,...svc/web$"},
 		},
 		"only chains that do not normalize check the form of paths": {
-			envoy: sinceHTTPGuards, spec: spec,
+			envoy: sinceGuards, spec: spec,
 			entries: []string{`{"Kind":"service-intentions","Name":"legacy","Sources":[{"Name":"web","Permissions":[
 				{"Action":"allow","HTTP":{"PathPrefix":"/public/"}}]}]}`},
 			want: []string{"filter{name:envoy.filters.http.rbac.normalized/legacy,.../public/", "normalize_path:true",

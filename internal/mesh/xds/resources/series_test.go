@@ -92,7 +92,7 @@ func TestIntentionsDifferOnlyInTheRegexEngine(t *testing.T) {
 		return renderSet(t, set)
 	}
 	latest := render(Unknown)
-	if !hasLine(latest, "{regex:/admin.*") || !hasLine(latest, "jwt_payload_idp...ops") {
+	if !hasLine(latest, "{regex:...admin") || !hasLine(latest, "jwt_payload_idp...ops") {
 		t.Fatalf("no intentions in:\n%s", latest)
 	}
 	for envoy := Oldest; envoy <= Recommended; envoy++ {

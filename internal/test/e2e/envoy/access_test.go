@@ -34,22 +34,16 @@ func TestDenyReplacesPathRuleOnOpenConnections(t *testing.T) {
 		open := connectAll(t, direct, httpRequests())
 		s.allow()
 		awaitDenied(t, direct, httpRequests())
-		if !s.filtersAreDiscovered() {
-			open[0].exchange() // may follow the old intentions
-		}
 		if open[0].exchange() == nil {
 			t.Fatal("the open connection still serves the denied caller")
 		}
 	})
 }
 
-// expectNext checks the result of the next requests. Before Envoy 1.40, one more on each connection may follow the old intentions.
+// expectNext checks the result of the next requests.
 func (s scene) expectNext(open []*connection, want error) {
 	s.t.Helper()
 	for _, c := range open {
-		if !s.filtersAreDiscovered() {
-			c.exchange()
-		}
 		for i := range 10 {
 			if err := c.exchange(); !errors.Is(err, want) {
 				s.t.Fatalf("%s: request %d on an open connection: got error %v, want %v", c.name, i+1, err, want)
@@ -101,9 +95,6 @@ func TestUndoneAllowDisconnects(t *testing.T) {
 		s := startScene(t, options{drain: shortDrain, relay: true}, d)
 		awaitAllowed(t, s.web.dial, allProtocols()...)
 		protocols := streams()
-		if !s.filtersAreDiscovered() {
-			protocols = []protocol{tcpStream()}
-		}
 		s.xds.drop(listenerType)
 		s.allow("web", "other")
 		other := s.native("other", s.services)

@@ -19,9 +19,7 @@ func TestInlineIntentionsOnAndOff(t *testing.T) {
 			s.Set(object{"connect": object{"enabled": true, "envoy_inline_intentions": inline}})
 			s.replaceAgent(proccluster.Binary())
 			s.awaitInline(s.services["db"], inline)
-			if inline || s.filtersAreDiscovered() {
-				s.awaitInline(s.services["api"], inline)
-			}
+			s.awaitInline(s.services["api"], inline)
 			s.allow("web", "other")
 			awaitAllowed(t, other, allProtocols()...)
 			s.allow("web")

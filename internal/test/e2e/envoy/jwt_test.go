@@ -51,9 +51,6 @@ func TestJWTRequirementReachesOpenConnections(t *testing.T) {
 		unsigned, socket := httpRequests().connect(t, direct), webSocket().connect(t, s.web.dial)
 		s.requireJWT("web")
 		awaitDenied(t, direct, httpRequests())
-		if !s.filtersAreDiscovered() {
-			unsigned.exchange()
-		}
 		if unsigned.exchange() == nil {
 			t.Error("a request without a token passed on an open connection")
 		}

@@ -158,10 +158,10 @@ func (m *mesh) restart(a *proccluster.Agent) {
 	must(m.t, a.WaitReady())
 }
 
-// filtersAreDiscovered reports whether HTTP intentions reach this Envoy by ECDS. Before 1.40, they are part of the listener.
-func (m *mesh) filtersAreDiscovered() bool {
+// envoyMinor returns the minor version of Envoy.
+func (m *mesh) envoyMinor() int {
 	m.t.Helper()
 	minor, err := m.proxies[0].Minor()
 	must(m.t, err)
-	return minor >= 40
+	return minor
 }

@@ -38,12 +38,6 @@ func TestFirstPathRuleOnOpenConnections(t *testing.T) {
 			{"Action": "deny", "HTTP": object{"PathPrefix": "/public/secret"}}, {"Action": "allow", "HTTP": object{"PathPrefix": "/public/"}}}}}})
 		awaitDenied(t, web, httpRequests())
 		for path, conn := range open {
-			if c.status != http.StatusOK && !m.filtersAreDiscovered() { // open connections keep inline intentions
-				var err error
-				conn, err = httpRequests().open(web)
-				must(t, err)
-				t.Cleanup(conn.close)
-			}
 			if got := conn.statusOf(t, path); got != c.status {
 				t.Errorf("%s: got status %d, want %d", path, got, c.status)
 			}

@@ -154,11 +154,7 @@ func TestPeerDeletionSparesOtherCallers(t *testing.T) {
 		awaitAllowed(t, web.dial, allProtocols()...)
 		p.awaitStreamThroughGateways()
 		p.east.awaitDrained()
-		spared := allProtocols()
-		if !p.east.filtersAreDiscovered() { // an HTTP service's intentions are then part of its only filter chain
-			spared = []protocol{tcpStream()}
-		}
-		l := startLoad(t, p.fromEast("web"), spared...)
+		l := startLoad(t, p.fromEast("web"), allProtocols()...)
 		open := connectAll(t, p.fromWest("web"), allProtocols()...) // west's sidecar would close its connections itself
 		deleter.deletePeering(other.name)
 		awaitPeering(t, other.API, deleter.name, "TERMINATED")

@@ -212,7 +212,7 @@ func checkNewIntention(t *testing.T, p peering, _ caller) {
 	before := p.east.sum(p.services["api"].Envoy, changes)
 	p.allowWeb(source("west", "other", "allow"))
 	awaitAllowed(t, other, allProtocols()...)
-	if p.east.filtersAreDiscovered() && p.east.sum(p.services["api"].Envoy, changes) != before {
+	if p.east.sum(p.services["api"].Envoy, changes) != before {
 		t.Error("a new allow has changed the listener, so the gateway's connections drain")
 	}
 }

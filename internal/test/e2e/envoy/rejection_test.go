@@ -14,9 +14,6 @@ import (
 func TestDenyWithMissingKeyFile(t *testing.T) {
 	forEach(t, destinations(), func(t *testing.T, d destination) {
 		s := startScene(t, options{drain: shortDrain, relay: true}, d)
-		if !s.filtersAreDiscovered() {
-			t.Skip("before 1.40, Envoy rejects the whole listener and keeps its intentions")
-		}
 		s.writeProvider(object{"Local": object{"Filename": filepath.Join(t.TempDir(), "missing.json")}})
 		s.denyInRejectedUpdate(object{"Action": "allow", "HTTP": object{"PathPrefix": "/"}, "JWT": object{"Providers": []object{{"Name": "idp"}}}})
 	})
@@ -50,7 +47,7 @@ func TestChangeWithoutAgentFailsNoRequest(t *testing.T) {
 func TestDenyWithRejectedExpression(t *testing.T) {
 	forEach(t, destinations(), func(t *testing.T, d destination) {
 		s := startScene(t, options{drain: shortDrain, relay: true}, d)
-		if !s.filtersAreDiscovered() {
+		if s.envoyMinor() < 40 {
 			t.Skip("Envoy accepts the expression before 1.40")
 		}
 		s.denyInRejectedUpdate(object{"Action": "allow", "HTTP": object{"PathRegex": `/\x{100}`}})

@@ -27,10 +27,7 @@ func startScene(t *testing.T, o options, d destination) scene {
 func TestRoutineWork(t *testing.T) { checkRoutineWork(t, destinations()["sidecar"], releaseCanary) }
 
 func TestRoutineChangesAtTerminatingGateway(t *testing.T) {
-	checkRoutineWork(t, func(m *mesh) map[string]*proxy {
-		m.write("proxy-defaults", "global", object{"Config": object{"envoy_gateway_secret_per_service": true}})
-		return m.startExternalServices()
-	}, nil)
+	checkRoutineWork(t, destinations()["terminating_gateway"], nil)
 }
 
 func TestSecondLinkClosesNoConnection(t *testing.T) {
@@ -162,19 +159,12 @@ func (s scene) awaitRenewal(change func(), renewed func(before, now *x509.Certif
 	}
 }
 
-// allowAnotherCaller changes the listener of an HTTP service before Envoy 1.40, so its streams then end after the drain time.
 func allowAnotherCaller(s scene) {
-	undisturbed, drained := allProtocols(), []protocol(nil)
-	if !s.filtersAreDiscovered() {
-		undisturbed, drained = []protocol{tcpStream()}, []protocol{webSocket(), grpcStream()}
-	}
-	l := startLoad(s.t, s.web.dial, undisturbed...)
-	open := connectAll(s.t, s.web.dial, drained...)
+	l := startLoad(s.t, s.web.dial, allProtocols()...)
 	other := s.native("other", s.services)
 	awaitDenied(s.t, other, allProtocols()...)
 	s.allow("web", "other")
 	awaitAllowed(s.t, other, allProtocols()...)
-	awaitEnd(s.t, open...)
 	l.outlastDrain(s.mesh)
 	awaitAllowed(s.t, s.web.dial, allProtocols()...)
 }
