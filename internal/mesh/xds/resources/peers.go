@@ -1,8 +1,6 @@
 package resources
 
 import (
-	"strings"
-
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
@@ -10,19 +8,17 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
 	"lictor/catalog"
-	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 	"lictor/internal/mesh/xds/authz"
 )
 
-// peerTLS presents the proxy's certificate, and trusts only the roots of one peer.
-func (g *generator) peerTLS(peer proxystate.TrustedPeer, r *configentry.TLSRange) *tlsv3.CommonTlsContext {
-	return g.mutualTLS(leafSecret, g.snap.Leaf, r, trustedCA{secret: "peer_ca/" + peer.Name, pem: func() string { return strings.Join(peer.Roots, "") }})
+func peerRoots(peer proxystate.TrustedPeer) trustedCA {
+	return trustedCA{secret: "peer_ca/" + peer.Name, roots: peer.Roots}
 }
 
 // importedTLS configures the calls to an imported service.
 func (g *generator) importedTLS(target *proxystate.PeerTarget) *corev3.TransportSocket {
-	common := g.peerTLS(target.TrustedPeer, g.outgoingTLS())
+	common := g.mutualTLS(leafSecret, g.snap.Leaf, g.outgoingTLS(), peerRoots(target.TrustedPeer))
 	for _, id := range target.SpiffeID {
 		requireURI(common, exactMatcher(id))
 	}
@@ -31,13 +27,29 @@ func (g *generator) importedTLS(target *proxystate.PeerTarget) *corev3.Transport
 
 // inboundPeerTLS accepts the services of a peer's own datacenter.
 func (g *generator) inboundPeerTLS(peer proxystate.TrustedPeer, protocol string) *corev3.TransportSocket {
-	common := g.peerTLS(peer, g.incomingTLS())
+	common := g.mutualTLS(leafSecret, g.snap.Leaf, g.incomingTLS(), peerRoots(peer))
 	common.AlpnProtocols = alpn(protocol)
-	for _, domain := range peer.TrustDomains {
-		prefix := "spiffe://" + domain + "/ns/default/dc/" + peer.Datacenter + "/svc/"
-		requireURI(common, &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: prefix}})
+	for _, uri := range peerServiceURIs(peer) {
+		requireURI(common, uri)
 	}
 	return downstreamTLS(common, true)
+}
+
+// peerCallerRoots is callerRoots for the filter chain of a peer that calls a TCP service.
+func peerCallerRoots(peer proxystate.TrustedPeer, policy authz.Policy) trustedCA {
+	roots := trustedCA{secret: "peer_callers/" + peer.Name, roots: peer.Roots, uris: policy.Admitted()}
+	if roots.uris == nil {
+		roots.uris = peerServiceURIs(peer)
+	}
+	return roots
+}
+
+func peerServiceURIs(peer proxystate.TrustedPeer) (uris []*matcherv3.StringMatcher) {
+	for _, domain := range peer.TrustDomains {
+		prefix := "spiffe://" + domain + "/ns/default/dc/" + peer.Datacenter + "/svc/"
+		uris = append(uris, &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: prefix}})
+	}
+	return uris
 }
 
 // peerServerNames returns a server name for each of this cluster's trust domains.
@@ -80,9 +92,13 @@ func (g *generator) addPeerChains(l *listenerv3.Listener, local guardSpec) error
 	l.ListenerFilters = append(l.ListenerFilters, inspector)
 	for _, peer := range callers.Peers {
 		chain := filterChain(g.peerServerNames(func(domain string) string { return "*" + catalog.PeerSNISuffix(peer.Name, domain) }))
-		chain.TransportSocket = g.inboundPeerTLS(peer, g.config.Protocol)
 		spec := local
 		spec.suffix, spec.policy = "@"+peer.Name, local.policy.ForPeer(callingPeer(peer))
+		if spec.http {
+			chain.TransportSocket = g.inboundPeerTLS(peer, g.config.Protocol)
+		} else {
+			chain.TransportSocket = g.inboundTLS(peerCallerRoots(peer, spec.policy))
+		}
 		if err := g.setInboundFilters(chain, g.withWarnings(spec)); err != nil {
 			return err
 		}

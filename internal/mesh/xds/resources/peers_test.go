@@ -24,7 +24,7 @@ func TestResourcesStayWithoutMeshPeering(t *testing.T) {
 			s := newGatewayServer(t, httpDefaults, intentions(local), `{"Kind":"terminating-gateway","Name":"gw","Services":[{"Name":"legacy"}]}`)
 			snapshot := s.watch(kind, "")
 			sets := func() (all []Set) {
-				for _, envoy := range []Series{Oldest, sinceNetworkGuards, sinceHTTPGuards} {
+				for _, envoy := range []Series{Oldest, sinceGuards} {
 					set, err := Generate(snapshot(), envoy)
 					s.check(err)
 					all = append(all, set)
@@ -70,11 +70,11 @@ func TestSidecarHasChainForTCPPeer(t *testing.T) {
 	snap := sidecarSnapshot(t, `{"Mode":"transparent","MutualTLSMode":"permissive"}`)
 	snap.HasPeers, snap.PeerCallers = true, proxystate.PeerCallers{Peers: []proxystate.TrustedPeer{trustedWest()}, Passthrough: true, BySNI: true}
 	requireLines(t, snap,
-		`server_names:[*.west.external.td]...trusted_ca:{inline_string:west-root},...prefix:spiffe://wtd/ns/default/dc/dc9/svc/`,
+		`server_names:[*.west.external.td]...trusted_ca:{inline_string:west-root\n},...prefix:spiffe://wtd/ns/default/dc/dc9/svc/`,
 		"lictor-mesh-gateway", "filter_disabled:{destination_port_range:{start:8080,end:8081}}")
-	set, err := Generate(snap, sinceNetworkGuards)
+	set, err := Generate(snap, sinceGuards)
 	if text := renderSet(t, set); err != nil || !hasLine(text, "filter{name:envoy.filters.network.rbac@west,") ||
-		!hasLine(text, "secret{name:peer_ca/west,validation_context:{trusted_ca:{inline_string:west-root}}}") {
+		!hasLine(text, `secret{name:peer_callers/west,validation_context:{trusted_ca:{inline_string:west-root\n},...prefix:spiffe://wtd/ns/default/dc/dc9/svc/`) {
 		t.Errorf("the peer has no filter or no secret of its own (error: %v):\n%s", err, text)
 	}
 }
@@ -109,7 +109,7 @@ func TestMeshGatewayForPeers(t *testing.T) {
 		{Peer: "twin", SNI: "server.dc1.peering.td", Endpoints: instanceAt("192.0.2.6", catalog.Passing)},
 	}
 	requireLines(t, snap,
-		"server_names:[api.default.default.west.external.td]...SANITIZE_SET...trusted_ca:{inline_string:west-root}",
+		"server_names:[api.default.default.west.external.td]...SANITIZE_SET...trusted_ca:{inline_string:west-root\\n}",
 		"routes{name:api?consumer=west...key:x-lictor-peer,value:west%DOWNSTREAM_PEER_URI_SAN%},append_action:OVERWRITE_IF_EXISTS_OR_ADD",
 		"server_names:[exported~api.default.dc1.internal.td]",
 		"server_names:[server.dc1.peering.td],application_protocols:[lictor-peering/1]",

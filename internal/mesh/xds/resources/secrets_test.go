@@ -1,10 +1,13 @@
 package resources
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"lictor/catalog"
 	"lictor/internal/mesh/ca"
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/proxystate"
 )
 
@@ -32,8 +35,8 @@ func TestRenewalAndRotationChangeOnlySecrets(t *testing.T) {
 		}
 		text := renderSet(t, after)
 		for _, pattern := range []string{
-			"secret{name:unnamed_cert_e3b0c442,...renewed...key", `secret{name:unnamed_ca_cert_e3b0c442,...root\nnext\n`,
-			"listener{...tls_certificate_sds_secret_configs:[{name:unnamed_cert_e3b0c442,...{name:unnamed_ca_cert...require_client_certificate:true",
+			"secret{name:unnamed_cert_e3b0c442,...renewed...key", "secret{name:" + callersSecret + `,...root\nnext\n`,
+			"listener{...tls_certificate_sds_secret_configs:[{name:unnamed_cert_e3b0c442,...{name:" + callersSecret + ",...require_client_certificate:true",
 		} {
 			if !hasLine(text, pattern) {
 				t.Errorf("missing %s in\n%s", pattern, text)
@@ -58,22 +61,43 @@ func TestOlderAndUnknownProxiesGetInlineCertificates(t *testing.T) {
 	}
 }
 
-// A secret for each service renames the gauge of the expiry, and leaves gauges behind that alerts take for expired certificates.
+func TestChangeOfCallersChangesNoListener(t *testing.T) {
+	for _, proxy := range []string{dbUpstream, ownListener} {
+		snap := sidecarSnapshot(t, proxy)
+		open := generateFor(t, snap, sinceGuards)
+		snap.DefaultAllow = false
+		snap.Intentions = []*configentry.Intention{{SourceName: "api", DestinationName: "web", Action: configentry.Allow}}
+		named := generateFor(t, snap, sinceGuards)
+		if renderLines(t, "", open.Listeners) != renderLines(t, "", named.Listeners) || hasLine(renderSet(t, open), "secret{...match_typed") {
+			t.Errorf("got:\n%s\nand then:\n%s", renderSet(t, open), renderSet(t, named))
+		}
+		// Envoy would add a list in the shared secret to the identities that it accepts from upstreams.
+		if text := renderSet(t, named); !hasLine(text, "secret{name:"+callersSecret+",...svc/api$") || hasLine(text, "secret{name:"+rootsSecret+",...svc/api$") {
+			t.Errorf("got:\n%s", text)
+		}
+	}
+}
+
+func TestOnlyFirstCertificateOfRootIsTrusted(t *testing.T) {
+	chain := func(name string) string {
+		const format = "-----BEGIN CERTIFICATE-----\n%s\n-----END CERTIFICATE-----\n"
+		return fmt.Sprintf(format+format, name, "company")
+	}
+	snap, peer := sidecarSnapshot(t, dbUpstream), trustedWest()
+	snap.Roots.Roots, peer.Roots = []*ca.Root{{RootCert: chain("old")}, {RootCert: chain("new")}}, []string{chain("west1"), chain("west2")}
+	snap.HasPeers, snap.PeerCallers = true, proxystate.PeerCallers{Peers: []proxystate.TrustedPeer{peer}, Passthrough: true, BySNI: true}
+	for _, envoy := range []Series{Unknown, sinceMeshSecrets} {
+		text := renderSet(t, generateFor(t, snap, envoy))
+		if strings.Contains(text, "company") || !hasLine(text, `\nold\n...\nnew\n`) || !hasLine(text, `\nwest1\n...\nwest2\n`) {
+			t.Errorf("Envoy %s got:\n%s", envoy, text)
+		}
+	}
+}
+
 func TestSecretsOfLinkedServices(t *testing.T) {
-	const one, two = `"Services":[{"Name":"db"}]`, `"Services":[{"Name":"db"},{"Name":"legacy"}]`
 	runGatewayCases(t, catalog.TerminatingGateway, map[string]gatewayCase{
-		"one is inline, so that a second link does not drain it": {
-			envoy: sinceMeshSecrets, spec: one,
-			want:   []string{"listener{...server_names:[db...leaf-db"},
-			absent: []string{"secret{", "sds_secret_config"},
-		},
-		"several are inline": {
-			envoy: sinceMeshSecrets, spec: two,
-			want:   []string{"listener{...server_names:[db...leaf-db...server_names:[legacy...leaf-legacy"},
-			absent: []string{"secret{", "sds_secret_config"},
-		},
-		"each has its own on request": {
-			envoy: sinceMeshSecrets, spec: two, config: `"envoy_gateway_secret_per_service":true`,
+		"each has its own": {
+			envoy: sinceMeshSecrets, spec: `"Services":[{"Name":"db"},{"Name":"legacy"}]`,
 			want: []string{
 				"secret{name:unnamed_cert_e3b0c442/db,...leaf-db", "secret{name:unnamed_cert_e3b0c442/legacy,...leaf-legacy",
 				"server_names:[db...{name:unnamed_cert_e3b0c442/db,...server_names:[legacy...{name:unnamed_cert_e3b0c442/legacy,",

@@ -123,6 +123,8 @@ func TestExtAuthzFindsNetworkFilter(t *testing.T) {
 	t.Parallel()
 	m, a := startMesh(t, options{}), startAuthorizer(t, "grpc", testport.Reserve(t))
 	a.allows.Store(true)
+	// With a list of allowed callers, the handshake would refuse the other one before any filter.
+	m.write("service-intentions", "db", object{"Sources": []object{{"Name": "*", "Action": "allow"}, {"Name": "other", "Action": "deny"}}})
 	m.extend("db", a.inserted("AfterLastMatch", "envoy.filters.network.rbac"))
 	to := map[string]*proxy{"db": m.startSidecar(instance{service: "db"})}
 	web, other := m.native("web", to), m.native("other", to)

@@ -33,7 +33,7 @@ func (p *proxy) inline(v any) any {
 	return v
 }
 
-// isMeshSecret reports whether a secret is a leaf certificate or the roots. A terminating gateway appends the linked service.
+// isMeshSecret reports whether a secret is a leaf certificate or the roots. A suffix names a linked service, or the callers.
 func isMeshSecret(name string) bool {
 	name, _, _ = strings.Cut(name, "/")
 	return name == "unnamed_cert_e3b0c442" || name == "unnamed_ca_cert_e3b0c442"

@@ -34,6 +34,7 @@ func undoIntended(want, got view) {
 			undoRaisedLimits(recorded, sent)
 			undoTagPattern(recorded, sent)
 			undoDiscoveredJWT(recorded, sent)
+			undoNamedCallers(recorded, sent)
 			if name := valueAt[string](sent, "rds", "route_config_name"); name != "" && recorded["route_config"] != nil {
 				inlineRoutes(sent, got[label+" routes "+name])
 			}
@@ -117,6 +118,29 @@ func undoDiscoveredJWT(want, got map[string]any) {
 			restore(recorded, sent, "fast_listener")
 		}
 	})
+}
+
+// undoNamedCallers removes the identities to which the handshake of a TCP filter chain is limited, if the recorded intentions name each.
+func undoNamedCallers(want, got map[string]any) {
+	const field = "match_typed_subject_alt_names"
+	filters := valueAt[[]any](want, "filters")
+	if len(filters) == 0 || valueAt[string](filters[0], "name") != "envoy.filters.network.rbac" {
+		return
+	}
+	named := []any{map[string]any{"exact": "nobody"}}
+	walkBoth("", filters[0], filters[0], func(_ string, recorded, _ map[string]any) {
+		if name := recorded["principal_name"]; name != nil {
+			named = append(named, name)
+		}
+	})
+	validation := valueAt[map[string]any](got, "transport_socket", "typed_config", "common_tls_context", "validation_context")
+	for _, identity := range valueAt[[]any](validation, field) {
+		matcher := valueAt[map[string]any](identity, "matcher")
+		if !slices.ContainsFunc(named, func(name any) bool { return reflect.DeepEqual(name, matcher) }) {
+			return
+		}
+	}
+	delete(validation, field)
 }
 
 // undoTagPattern accepts another pattern for a metric tag if it has the same result for each form of a cluster's name.
