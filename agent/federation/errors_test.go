@@ -9,7 +9,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// The texts are those that 0.1.0 sends and expects.
+// The texts are those that other servers and clients match.
 func TestDecodeError(t *testing.T) {
 	const unreachable = "Remote DC has no server currently reachable (dc2)"
 	if err := (&unreachableError{datacenter: "dc2"}); err.Error() != unreachable || !isNoRoute(err) {

@@ -270,7 +270,7 @@ func commands() []cli.Command {
 		{Name: "operator gateway-federation", About: "Manage WAN federation through mesh gateways."},
 		{Name: "operator gateway-federation enable", Args: "[flags]", About: "Let connect.enable_mesh_gateway_wan_federation take effect " +
 			"in a datacenter that was not founded with it. Every server must be running, and have that key. " +
-			"This cannot be undone: releases before 0.10.0 can no longer run as servers of the datacenter.",
+			"This cannot be undone.",
 			Example: "lictor operator gateway-federation enable", New: operator.NewGatewayFederationEnable, Confirms: true},
 		{Name: "operator kv-replication", Args: "[flags]", About: "Show the status and lag of KV replication from other datacenters. The exit code is 1 if replication is failing for any prefix.", Example: "lictor operator kv-replication -format=json", New: operator.NewKVReplication},
 		{Name: "operator raft", About: "Inspect and change the Raft configuration."},
@@ -369,7 +369,7 @@ func commands() []cli.Command {
 		{Name: "cluster", Topic: cli.Setup, About: "Create a secure cluster, and add hosts with one command. " +
 			"This is enrollment: the servers give each agent its certificate, gossip keys and ACL tokens. Start with cluster create."},
 		{Name: "cluster adopt", Args: "[flags]", About: "Turn on enrollment in a cluster with TLS, a gossip key and ACLs, by giving its CA to the servers. " +
-			"This ends rollback to 0.5.0 and to Consul. Then run lictor cluster join -adopt on each host.",
+			"This ends the way back to Consul. Then run lictor cluster join -adopt on each host.",
 			Example: "lictor cluster adopt -yes\nlictor cluster adopt -ca=consul-agent-ca.pem -key=consul-agent-ca-key.pem -yes", New: enroll.NewAdopt, Confirms: true},
 		{Name: "cluster ca", Args: "[flags]", About: "Print the CA certificates that verify the agents. During a rotation there are two.",
 			Example: "lictor cluster ca", New: enroll.NewCA},

@@ -164,7 +164,7 @@ func (t *treeRollback) planFromHistory(ctx context.Context, r *restorer, prefix 
 	}
 }
 
-// skipLive moves the changes of live keys to Skipped. A server before 0.4.0 plans them, and marks only those that are locked.
+// skipLive moves the changes of live keys to Skipped. A plan from a snapshot still has them.
 func skipLive(plan *history.Plan) {
 	var kept []history.Change
 	for _, c := range plan.Changes {

@@ -1,13 +1,17 @@
 package testcluster
 
 import (
+	"bytes"
+	"compress/gzip"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"lictor/agent/config"
+	"lictor/internal/federationstate"
 )
 
 const (
@@ -17,9 +21,16 @@ const (
 
 func (n *Node) expectGatewayFeature(want bool) {
 	n.cluster.Helper()
-	status := n.Get("/v1/operator/upgrade")
-	if strings.Contains(status, `"gateway-federation"`) != want || strings.Contains(status, `"OldestRelease":"0.10.0"`) != want {
-		n.cluster.Fatalf("%s: the feature should be in use: %t, but the status is %s", n.Name, want, status)
+	archive, err := gzip.NewReader(strings.NewReader(n.Get("/v1/snapshot")))
+	if err != nil {
+		n.cluster.Fatal(err)
+	}
+	rows, err := io.ReadAll(archive)
+	if err != nil {
+		n.cluster.Fatal(err)
+	}
+	if got := bytes.Contains(rows, []byte(federationstate.Feature)); got != want {
+		n.cluster.Fatalf("%s: the state records the feature: %t, want %t", n.Name, got, want)
 	}
 }
 

@@ -201,7 +201,6 @@ func TestRestoreKeepsCurrentClusterRegistrations(t *testing.T) {
 			n.expectResponse("GET /v1/health/checks/new", "", 200, "deploy")
 			n.putOK("/v1/agent/check/pass/service:new-1", "")
 			n.expectResponse("PUT /v1/agent/check/pass/old", "", 404, "")
-			n.expectResponse("GET /v1/operator/upgrade", "", 200, "cluster registration")
 		}
 		for _, service := range []string{"bare", "gone"} {
 			if !c.allChecks(service, catalog.Critical, 1) {
