@@ -26,7 +26,7 @@ func mayRefuseToStart(key string, suspect func(*Cluster) bool) predicate {
 		if k.Files != nil || !suspect(k) {
 			return nil, nil
 		}
-		return nil, fmt.Errorf("the agent %q starts only if its configuration sets %s: pass it with -config-dir", k.Node, key)
+		return nil, fmt.Errorf("the agent %q starts only if its configuration sets %s: pass a valid one with -config-dir", k.Node, key)
 	}
 }
 
@@ -39,7 +39,8 @@ func isOpenOnPublicAddress(k *Cluster) bool {
 
 func looksClosedWithoutACLs(k *Cluster) bool {
 	s := k.running
-	return s.ServerMode && !s.ACLsEnabled && s.ACLDefaultPolicy == "deny" && s.ACLInitialManagementToken != ""
+	mayHaveToken := k.Release == "" || s.ACLInitialManagementToken != "" // Consul does not show whether it has one
+	return s.ServerMode && !s.ACLsEnabled && s.ACLDefaultPolicy == "deny" && mayHaveToken
 }
 
 func servesPlaintextDespiteVerification(k *Cluster) bool {

@@ -37,7 +37,7 @@ func (f fixture) with(others ...fixture) fixture {
 }
 
 func (f fixture) body(path string) string {
-	self := fmt.Sprintf(`{"Config":{"Datacenter":"dc1","NodeName":%q,"Version":%q},"Stats":{"serf_lan":{"encrypted":"true"}},
+	self := fmt.Sprintf(`{"Config":{"Datacenter":"dc1","NodeName":%q,"Version":%q},"Stats":{"build":{"lictor":"0.12.0"},"serf_lan":{"encrypted":"true"}},
 		"DebugConfig":{"ServerMode":true,"ACLsEnabled":true,"ACLDefaultPolicy":"deny",%s}}`,
 		cmp.Or(f[node], "s1"), cmp.Or(f[version], "1.21.4"), cmp.Or(f[debugConfig], `"GRPCPort":-1`))
 	empty := fixture{

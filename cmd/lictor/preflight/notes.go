@@ -25,10 +25,10 @@ func Notes() []Note {
 
 func startNotes() []Note {
 	return []Note{
-		{ID: "acl-enabled", Area: agents, When: Before, Impact: Blocking, onlyUpgrade: true,
+		{ID: "acl-enabled", Area: agents, When: Before, Impact: Blocking,
 			applies: mayRefuseToStart("acl.enabled", looksClosedWithoutACLs),
 			Text: "If a server has `acl.default_policy = \"deny\"` and an `initial_management` token without `acl.enabled`, it no longer starts. " +
-				"It has been open to everyone. Set `acl.enabled = false` to upgrade it as it is, and then [turn on ACLs](docs/guides/acl.md)."},
+				"It has been open to everyone. Set `acl.enabled = false` to keep it running, and then [turn on ACLs](docs/guides/acl.md)."},
 		{ID: "public-address", Area: agents, When: Before, Impact: Blocking, onlyUpgrade: true,
 			applies: mayRefuseToStart("advertise_addr", isOpenOnPublicAddress),
 			Text: "If a server chooses a public address by itself, it starts only if it is [protected](docs/operations/deployment.md#advertise-address). " +

@@ -31,6 +31,7 @@ func agentCases() map[string][]noteCase {
 	return map[string][]noteCase{
 		"acl-enabled": {
 			unchecked(withoutACLs(looksClosed), "acl.enabled"), clean(withoutACLs(looksClosed).with(files(""))), clean(onClient(looksClosed)),
+			clean(withoutACLs(`"ACLDefaultPolicy":"deny"`)),
 		},
 		"public-address": {
 			unchecked(withoutACLs(public), "advertise_addr"), clean(withoutACLs(public).with(files(""))), clean(fixture{debugConfig: public}),
@@ -100,6 +101,7 @@ func overrideCases() []noteCase {
 		applies(tokens(identity), `["web-sidecar-proxy"]`),
 		applies(tokens(identity).with(files("")), `["web-sidecar-proxy"]`),
 		unchecked(tokens(identity, withRole), `["web-sidecar-proxy"]`),
+		manual(tokens(identity).with(onClient(`"ACLsEnabled":true`))),
 		clean(tokens(withRole)),
 		clean(tokens()),
 		clean(tokens(identity).with(sidecars(""))),

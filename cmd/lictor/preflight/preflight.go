@@ -8,9 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
-
-	"lictor/cmd/lictor/cli"
 )
 
 // When to act on a note.
@@ -132,12 +131,12 @@ func (n Note) PlainText() string {
 	return text
 }
 
-// found returns one trigger that lists the names, or none if there are no names.
+// found returns one trigger that lists the names, or none if there are no names. It omits none, because each needs the step.
 func found(subject string, names []string) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{subject + ": " + cli.QuoteNames(names)}
+	return []string{fmt.Sprintf("%s: %q", subject, slices.Compact(slices.Sorted(slices.Values(names))))}
 }
 
 // foundIf returns one trigger if the condition holds.
