@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -28,13 +27,6 @@ func mayRefuseToStart(key string, suspect func(*Cluster) bool) predicate {
 		}
 		return nil, fmt.Errorf("the agent %q starts only if its configuration sets %s: pass a valid one with -config-dir", k.Node, key)
 	}
-}
-
-func isOpenOnPublicAddress(k *Cluster) bool {
-	s := k.running
-	address, _ := netip.ParseAddr(s.AdvertiseAddrLAN) // an invalid one is not public
-	protected := k.encrypted && (s.deniesByACLs() || s.TLS.InternalRPC.VerifyIncoming)
-	return s.ServerMode && s.BindAddr == "0.0.0.0" && config.IsInternetAddr(address) && !protected
 }
 
 func looksClosedWithoutACLs(k *Cluster) bool {
@@ -62,6 +54,10 @@ func inFiles(applies func(*config.Loaded) ([]string, error)) predicate {
 
 // refusesNothing is for other refusals of config.Load: the files that it has accepted are unaffected.
 func refusesNothing(*config.Loaded) ([]string, error) { return nil, nil }
+
+func revivesChecks(files *config.Loaded) ([]string, error) {
+	return files.Config.Checks.Revived, nil
+}
 
 // hiddenByComment matches a comment that ends in a bare carriage return, and the start of the text after it.
 var hiddenByComment = regexp.MustCompile(`(?:#|//)[^\n]*\r[\r \t]*[^\s#/]`)
@@ -127,6 +123,9 @@ func storedScriptChecks(dir string) (ids []string, err error) {
 
 // mayInheritACLs reports whether the agent lacks acl.enabled or acl.default_policy. Without files, an explicit value looks the same.
 func (k *Cluster) mayInheritACLs() bool {
+	if k.Files != nil {
+		return k.Files.Config.ACL.Inherits
+	}
 	return !k.running.deniesByACLs()
 }
 

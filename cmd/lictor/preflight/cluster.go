@@ -85,6 +85,7 @@ type settings struct {
 	ACLInitialManagementToken  string
 	DefaultIntentionPolicy     string
 	BindAddr, AdvertiseAddrLAN string
+	AdvertiseAddrWAN           string
 	GRPCPort, GRPCTLSPort      int
 	TLS                        struct{ InternalRPC, GRPC struct{ VerifyIncoming bool } }
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -80,12 +81,15 @@ func (f fixture) load(t *testing.T, text string) *config.Loaded {
 	if err := os.MkdirAll(filepath.Join(dir, "checks", "state"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for name, content := range map[string]string{configFile: text, storedCheck: f[storedCheck]} {
+	for name, content := range map[string]string{"0.hcl": `bind_addr = "127.0.0.1"`, configFile: text, storedCheck: f[storedCheck]} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	loaded, err := config.Load(config.Options{DataDir: dir, Paths: []string{filepath.Join(dir, configFile)}, Fragments: []string{`bind_addr = "127.0.0.1"`}})
+	onlyIPv6 := func() ([]config.HostAddr, error) {
+		return []config.HostAddr{{Addr: netip.MustParseAddr("fd00::1"), PrefixBits: 64, Interface: "eth0"}}, nil
+	}
+	loaded, err := config.Load(config.Options{DataDir: dir, Paths: []string{dir}, Interfaces: onlyIPv6})
 	if err != nil {
 		t.Fatal(err)
 	}

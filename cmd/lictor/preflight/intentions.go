@@ -171,3 +171,24 @@ func deniesWithoutACLs(k *Cluster) ([]string, error) {
 	d, err := k.trafficByDefault(nodes)
 	return d.denied(cmp.Or(membersErr, err))
 }
+
+// allowListsClose finds the lists of permissions that admit every request today. Under default deny, none does.
+func allowListsClose(k *Cluster) ([]string, error) {
+	if k.deniesIntentions() {
+		return nil, nil
+	}
+	t, topologyErr := k.topology()
+	if len(t.nodes) == 0 {
+		return nil, topologyErr
+	}
+	intentions, err := k.intentions()
+	var names []string
+	for service := range t.nodes {
+		for _, i := range intentions[service] {
+			if configentry.DeniesUnlisted(intentions.matching(service), i) {
+				names = append(names, call{i.SourceName, service}.String())
+			}
+		}
+	}
+	return found("intentions that will deny the requests that they do not list", names), cmp.Or(topologyErr, err)
+}

@@ -10,7 +10,6 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/filter"
-	"lictor/internal/foundation/consulversion"
 	"lictor/internal/mesh/configentry"
 )
 
@@ -38,33 +37,6 @@ func ifProxies(kinds ...string) predicate {
 			return nil, errUndecided
 		}
 		return nil, err
-	}
-}
-
-// entries returns the config entries of a kind. There are none if the agent's version of Consul lacks the kind.
-func entries[T any](k *Cluster, kind string) ([]T, error) {
-	if !consulversion.Of(k.version).HasKind(kind) {
-		return nil, nil
-	}
-	return Get[[]T](k, "/v1/config/"+kind, nil)
-}
-
-// refusedEntries applies to the stored entries that this release would refuse to write.
-func refusedEntries(kinds ...string) predicate {
-	return func(k *Cluster) (triggers []string, firstErr error) {
-		for _, kind := range kinds {
-			forms, err := entries[configentry.Form](k, kind)
-			firstErr = cmp.Or(firstErr, err)
-			for _, form := range forms {
-				e, err := configentry.Parse(form)
-				if err != nil {
-					continue // it has a field of a later Consul, which the trial import reports
-				}
-				err = configentry.Check(e)
-				triggers = append(triggers, foundIf(err != nil, "%s %q: %v", kind, e.Name, err)...)
-			}
-		}
-		return triggers, firstErr
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"lictor/catalog"
-	"lictor/internal/mesh/configentry"
 )
 
 // Areas of notes.
@@ -37,6 +36,11 @@ func startNotes() []Note {
 			applies: mayRefuseToStart("ports.grpc_tls", servesPlaintextDespiteVerification),
 			Text: "If `verify_incoming` applies to gRPC and only `ports.grpc` is set, the agent [may refuse to start](docs/mesh/envoy.md#ports). " +
 				"Set `ports.grpc_tls` to a port or -1."},
+		{ID: "family-address", Area: agents, When: Before, Impact: Blocking, onlyUpgrade: true, applies: advertisesFamilyKey,
+			Text: "If an agent has a specific `bind_addr` and a key such as `advertise_addr_ipv4`, that key now only sets a tagged address. " +
+				"To keep the address for gossip and RPC, set `advertise_addr`, or `advertise_addr_wan` for a WAN key."},
+		{ID: "ipv6-host", Area: agents, When: Before, Impact: Blocking, onlyUpgrade: true, applies: leavesLoopbackForIPv6,
+			Text: "If an agent advertises 127.0.0.1 because its host has only IPv6, it now chooses an IPv6 address, or refuses to start. Set `advertise_addr`."},
 		{ID: "line-ends", Area: agents, When: Before, Impact: Blocking, applies: inFiles(hidesSettings),
 			Text: "If a comment in a configuration file ends in a bare carriage return, the settings after it now apply. " +
 				"Review them, and save the file with LF."},
@@ -74,6 +78,8 @@ func aclNotes() []Note {
 		{ID: "literal-denies", Area: acls, When: Before, Impact: Breaking, applies: denies(literal),
 			Text: "If a policy has a deny that looks like a pattern but stays literal, it may protect nothing, and changes to that policy are refused. " +
 				"Rewrite the rule."},
+		{ID: "transaction-deletes", Area: acls, When: Before, Impact: Breaking, onlyUpgrade: true, applies: ifACLs,
+			Text: "If a transaction deletes a service or its check with only `node:write`, give that token `service:write`."},
 		{ID: "auth-method-secrets", Area: acls, When: After, applies: ifAuthMethods,
 			Text: "If Terraform manages auth methods, run its plans with `acl:write`. Other tokens read their secrets as `<hidden>`."},
 	}
@@ -81,7 +87,7 @@ func aclNotes() []Note {
 
 func healthNotes() []Note {
 	return []Note{
-		{ID: "dropped-checks", Area: health, When: Before, Impact: Breaking,
+		{ID: "dropped-checks", Area: health, When: Before, Impact: Blocking, applies: inFiles(revivesChecks),
 			Text: "If a service's file has several `check` blocks, or two checks have one ID, all of them now run and can fail. " +
 				"Remove the unwanted ones. List the others under `checks`, each with its own ID."},
 		{ID: "disabled-scripts", Area: health, When: Before, Impact: Blocking, applies: inFiles(storesDisabledScripts),
@@ -103,18 +109,23 @@ func meshNotes() []Note {
 		{ID: "default-deny-without-acls", Area: mesh, When: Before, Impact: Blocking, onlyUpgrade: true, applies: deniesWithoutACLs,
 			Text: "If an agent has `acl.default_policy = \"deny\"` while ACLs are off, its Envoys now deny by default. " +
 				"Give each call an intention, or set `default_intention_policy = \"allow\"` on those agents."},
-		{ID: "allow-lists", Area: mesh, When: Before, Impact: Breaking,
+		{ID: "allow-lists", Area: mesh, When: Before, Impact: Blocking, applies: allowListsClose,
 			Text: "If an intention's permissions only allow, and the next intention denies, it now denies the requests that it does not list. " +
 				"Add the missing paths, and end the list with a permission for `PathPrefix = \"/\"` that denies or allows the rest."},
 		{ID: "subset-matches", Area: mesh, When: Before, Impact: Blocking, applies: subsetsLoseInstances,
 			Text: "If a resolver's subset applies `matches` to a metadata key, instances without that key leave the subset. " +
 				"Add `or \"KEY\" not in Service.Meta` to keep them, or `and \"KEY\" in Service.Meta` to drop them now."},
+		{ID: "invalid-extensions", Area: mesh, When: Before, Impact: Blocking, onlyUpgrade: true, applies: hasInvalidExtensions,
+			Text: "If a config entry or a registration has an Envoy extension with invalid arguments, it cannot be written again. Correct or remove the extension."},
+		{ID: "ingress-tcp-listener", Area: mesh, When: Before, Impact: Breaking, onlyUpgrade: true, applies: listensForHTTPOverTCP,
+			Text: "If an ingress gateway has a `tcp` listener for a service with another protocol, give the listener that protocol. " +
+				"The entry keeps working, but cannot be created again."},
 		{ID: "jwks-host-name", Area: mesh, When: Before, Impact: Breaking, applies: trustsCAForKeys,
 			Text: "If a JWT provider has `TrustedCA`, make sure that its server's certificate has the host of the `URI`. " +
 				"Envoy now verifies that name, and otherwise rejects the provider's tokens."},
 		{ID: "company-certificates", Area: mesh, When: Before, Impact: Breaking, applies: hasRootWithChain,
 			Text: "If the mesh's CA is below another root, give callers that use other certificates of that root a mesh certificate. Envoy no longer admits them."},
-		{ID: "refused-entries", Area: mesh, When: Before, Impact: Breaking, applies: refusedEntries(configentry.ServiceIntentions),
+		{ID: "invalid-intentions", Area: mesh, When: Before, Impact: Breaking, applies: hasRefusedIntentions,
 			Text: "If an intention has an invalid regular expression or header name, or white space around a path, correct it. " +
 				"It stays stored, but cannot be written again."},
 		{ID: "escaped-paths", Area: mesh, When: Before, Impact: Breaking, applies: ifProxies(catalog.ConnectProxy, catalog.APIGateway),
@@ -127,7 +138,7 @@ func meshNotes() []Note {
 			Text: "If you alert on Envoy's metrics for denied calls, add their new names. " +
 				"A denied TCP caller counts in `ssl.fail_verify_san`, and no longer reaches an external authorizer. " +
 				"With Envoy 1.36 to 1.39, `http.*.rbac.*` becomes `extension_config_discovery.http_filter.*`. " +
-				"A terminating gateway has one expiry gauge for each service."},
+				"The expiry gauges of a terminating gateway, and of the CA on a TCP sidecar, get a suffix."},
 		{ID: "restart-envoy", Area: mesh, When: After, onlyUpgrade: true, applies: ifProxies(catalog.ConnectProxy, catalog.TerminatingGateway),
 			Text: "If `connect envoy` reaches its agent over TLS, restart it once, so that Envoy follows rotations of the agents' CA. " +
 				"Each Envoy then uses two of the host's `fs.inotify.max_user_instances`."},
@@ -137,7 +148,7 @@ func meshNotes() []Note {
 func programNotes() []Note {
 	return []Note{
 		{ID: "doubled-slash", Area: programs, When: Before, Impact: Breaking,
-			Text: "If a program deletes a tree of keys whose prefix ends in `//`, remove the surplus slash. It now gets status 400."},
+			Text: "If a program deletes, purges or rolls back a tree of keys whose prefix ends in `//`, remove the surplus slash."},
 		{ID: "false-parameters", Area: programs, When: Before, Impact: Breaking,
 			Text: "If a program relies on `?stale=false` or another false parameter to turn that option on, remove the value."},
 		{ID: "missing-keys", Area: programs, When: Before, Impact: Breaking,
@@ -148,6 +159,8 @@ func programNotes() []Note {
 			Text: "If a script passes another `-datacenter` to a command that acts on one agent, such as `members` or `leave`, use `-http-addr` instead."},
 		{ID: "maint-arguments", Area: programs, When: Before, Impact: Breaking,
 			Text: "If a script drains a node with `maint` and an empty `-service` or a stray word, remove that argument."},
+		{ID: "stray-words", Area: programs, When: Before, Impact: Breaking,
+			Text: "If a script writes `-FLAG false`, or names a server without `-id` in `operator raft transfer-leader`, write `-FLAG=false` or `-id=ID`."},
 		{ID: "http-ssl", Area: programs, When: Before, Impact: Breaking,
 			Text: "If `CONSUL_HTTP_SSL` has a value such as `yes` although the port is plain HTTP, unset it."},
 		{ID: "lock-process-group", Area: programs, When: Before, Impact: Breaking,

@@ -23,6 +23,7 @@ func agentCases() map[string][]noteCase {
 	const (
 		looksClosed = `"ACLDefaultPolicy":"deny","ACLInitialManagementToken":"hidden"`
 		public      = `"BindAddr":"0.0.0.0","AdvertiseAddrLAN":"203.0.113.5"`
+		loopback    = `"BindAddr":"0.0.0.0","AdvertiseAddrLAN":"127.0.0.1"`
 		grpc        = `"GRPCPort":8502,"TLS":{"GRPC":{"VerifyIncoming":true}},"GRPCTLSPort":`
 		script      = `{"Check":{"CheckID":"disk"},"ChkType":{"ScriptArgs":["df"]}}`
 		local       = "enable_local_script_checks = true\n"
@@ -40,12 +41,29 @@ func agentCases() map[string][]noteCase {
 		"plaintext-grpc": {
 			unchecked(onClient(grpc+"-1"), "ports.grpc_tls"), unchecked(withoutACLs(grpc+"8503"), "ports.grpc_tls"), clean(onClient(grpc + "8503")),
 		},
+		"family-address": {
+			applies(files(`advertise_addr_ipv4 = "10.0.0.1"`), `advertise_addr_ipv4 = "10.0.0.1"`),
+			applies(files(`server = true advertise_addr_wan_ipv4 = "10.0.0.1"`), "without advertise_addr_wan"),
+			clean(files(`advertise_addr_ipv4 = "10.0.0.1" advertise_addr = "10.0.0.1"`)),
+			clean(files(`advertise_addr_ipv4 = "127.0.0.1" advertise_addr_ipv6 = "fd00::1"`)),
+			clean(files(`advertise_addr_ipv4 = "10.0.0.1" bind_addr = "0.0.0.0"`)),
+			unchecked(onClient(`"BindAddr":"10.0.0.2","AdvertiseAddrLAN":"10.0.0.1"`), "-config-dir"),
+			clean(onClient(`"BindAddr":"10.0.0.1","AdvertiseAddrLAN":"10.0.0.1","AdvertiseAddrWAN":"10.0.0.1"`)),
+		},
+		"ipv6-host": {
+			applies(onClient(loopback).with(files(`bind_addr = "0.0.0.0"`)), "fd00::1"), manual(onClient(loopback)), clean(onClient(public)),
+			clean(onClient(loopback).with(files(`bind_addr = "0.0.0.0" advertise_addr = "127.0.0.1"`))),
+		},
 		"refused-files": {manual(nil), clean(files(""))},
 		"line-ends": {
 			applies(files("# ACLs\racl { enabled = true }\n"), "agent.hcl"), manual(nil),
 			clean(files("# ACLs\r\nacl { enabled = true }\r\n")), clean(files("# one\r# two\r\nacl { enabled = true }")),
 		},
 		"finalization": {applies(fixture{"/v1/operator/upgrade": `{"Finalized":false}`}, "not finalized"), clean(nil)},
+		"dropped-checks": {
+			applies(files(`service { name = "web" check { ttl = "1m" } check { ttl = "2m" } }`), "web"), manual(nil),
+			clean(files(`service { name = "web" checks = [{ ttl = "1m" }, { ttl = "2m" }] }`)),
+		},
 		"disabled-scripts": {
 			applies(stored(local), `["disk"]`), manual(nil), clean(stored("enable_script_checks = true")),
 			clean(stored(local + `check { id = "disk" name = "disk" args = ["df"] interval = "1m" }`)),
@@ -72,7 +90,7 @@ func aclCases() map[string][]noteCase {
 		},
 		"client-acl-settings": {
 			applies(onClient(), `"c1"`), applies(onClient(`"ACLsEnabled":true`).with(files(`acl { enabled = true }`)), `"c1"`), manual(nil),
-			clean(onClient(`"ACLsEnabled":true,"ACLDefaultPolicy":"deny"`)),
+			clean(onClient().with(files(`acl { enabled = false }`))), clean(onClient(`"ACLsEnabled":true,"ACLDefaultPolicy":"deny"`)),
 			clean(withoutACLs()), clean(withoutACLs().with(onClient())),
 		},
 		"server-acl-settings": {applies(fixture{"/v1/agent/members": members("1", "0")}, `["s2"]`), clean(nil), clean(withoutACLs())},
@@ -81,6 +99,7 @@ func aclCases() map[string][]noteCase {
 			clean(rule(`value.email matches "@a$" or "email" not in value`)), clean(rule(`"email" in value and value.email matches "@a$"`)),
 		},
 		"auth-method-secrets": {manual(fixture{"/v1/acl/auth-methods": `[{"Type":"oidc"}]`}), clean(fixture{"/v1/acl/auth-methods": `[{"Type":"jwt"}]`})},
+		"transaction-deletes": {manual(nil), clean(withoutACLs())},
 		"strict-permissions":  overrideCases(),
 	}
 }
@@ -117,6 +136,7 @@ const (
 	deny       = `"Action":"deny"`
 	publicOnly = `"Permissions":[{"Action":"allow","HTTP":{"PathPrefix":"/public/"}}]`
 	closedList = `"Permissions":[{"Action":"allow","HTTP":{"PathPrefix":"/public/"}},{"Action":"deny","HTTP":{"PathPrefix":"/"}}]`
+	openList   = `"Permissions":[{"Action":"allow","HTTP":{"PathPrefix":"/public/"}},{"Action":"allow","HTTP":{"PathPrefix":"/"}}]`
 	webToAPI   = `["web => api"]`
 )
 
@@ -156,7 +176,7 @@ func inheritedDenyCases() []noteCase {
 
 func meshCases() map[string][]noteCase {
 	const leftover = `"ACLDefaultPolicy":"deny"`
-	calls := upstream("api", "")
+	calls, open := upstream("api", ""), sidecars("").with(withoutACLs())
 	provider := func(uri, tls string) fixture {
 		return entry("jwt-provider", `"Name":"sso","JSONWebKeySet":{"Remote":{"URI":"`+uri+`","JWKSCluster":{"TLSCertificates":{`+tls+`}}}}`)
 	}
@@ -172,6 +192,11 @@ func meshCases() map[string][]noteCase {
 	path := func(regexp string) fixture {
 		return entry("service-intentions", `"Name":"api","Sources":[{"Name":"web","Permissions":[{"Action":"deny","HTTP":{"PathRegex":"`+regexp+`"}}]}]`)
 	}
+	const badLua = `"EnvoyExtensions":[{"Name":"builtin/lua","Arguments":{"Listener":"sideways"}}]`
+	ingress := func(protocol string) fixture {
+		return entry("ingress-gateway", `"Name":"gw","Listeners":[{"Protocol":"`+protocol+`","Services":[{"Name":"api"}]}]`)
+	}
+	allHTTP := entry("proxy-defaults", `"Config":{"protocol":"http"}`)
 	withProxies := []noteCase{manual(sidecars("")), clean(nil)}
 	return map[string][]noteCase{
 		"servers-default-deny": inheritedDenyCases(),
@@ -179,6 +204,11 @@ func meshCases() map[string][]noteCase {
 			applies(calls.with(withoutACLs(leftover)), webToAPI), applies(calls.with(onClient(leftover)), webToAPI), clean(calls), clean(calls.with(withoutACLs())),
 			clean(calls.with(withoutACLs(leftover), intentions("web api "+allow))), clean(calls.with(withoutACLs(leftover, `"DefaultIntentionPolicy":"allow"`))),
 			clean(calls.with(withoutACLs(leftover), files(""))), clean(upstream("web", "").with(onClient(leftover))),
+		},
+		"allow-lists": {
+			applies(open.with(intentions("web api "+publicOnly, "* * "+deny)), webToAPI), clean(open.with(intentions("web api " + publicOnly))),
+			clean(open.with(intentions("web api "+closedList, "* * "+deny))), clean(open.with(intentions("web api "+openList, "* * "+deny))),
+			clean(sidecars("").with(intentions("web api "+publicOnly, "* * "+deny))), clean(open.with(intentions("web db "+publicOnly, "* * "+deny))),
 		},
 		"subset-matches": {
 			applies(subset(`Service.Meta.v matches "^2"`, ""), `["c1/a"]`), clean(subset(`Service.Meta.v matches "^2"`, `"v":"2.1"`)),
@@ -189,8 +219,17 @@ func meshCases() map[string][]noteCase {
 			clean(provider("http://sso.test/keys", trusted)), clean(fixture{version: "1.7.3", "/v1/config/jwt-provider": "invalid config entry kind"}),
 		},
 		"company-certificates": {applies(roots(2), `["r"]`), clean(roots(1))},
-		"refused-entries":      {clean(path("/a.*"))},
-		"escaped-paths":        withProxies, "ipv6-redirect": withProxies, "envoy-metrics": withProxies, "restart-envoy": withProxies,
+		"invalid-extensions": {
+			applies(entry("service-defaults", `"Name":"api",`+badLua), `["service-defaults/api"]`), applies(sidecars(badLua), `["s1/web-sidecar-proxy"]`),
+			clean(sidecars(`"EnvoyExtensions":[{"Name":"builtin/wasm"}]`)),
+		},
+		"ingress-tcp-listener": {
+			applies(ingress("tcp").with(entry("service-defaults", `"Name":"api","Protocol":"http"`)), `["gw => api"]`),
+			applies(ingress("tcp").with(allHTTP), `["gw => api"]`), clean(ingress("tcp")), clean(ingress("http").with(allHTTP)),
+			clean(ingress("tcp").with(allHTTP, entry("service-defaults", `"Name":"api"`))),
+		},
+		"invalid-intentions": {applies(path("("), `the intentions of "api"`), clean(path("/a.*"))},
+		"escaped-paths":      withProxies, "ipv6-redirect": withProxies, "envoy-metrics": withProxies, "restart-envoy": withProxies,
 	}
 }
 
