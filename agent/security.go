@@ -34,12 +34,18 @@ func securityChecks() []securityCheck {
 			address := reachableAddress(c.Network.Endpoints.GRPC)
 			return when(address != "", fmt.Sprintf("xDS is served in plaintext at %s, tokens and private keys included", address))
 		}, "ports { grpc = -1 grpc_tls = 8503 }, or addresses { grpc = \"127.0.0.1\" }"},
-		{"acl.enabled", func(_ *Agent, c *config.Config) string {
+		{"acl.enabled", func(a *Agent, c *config.Config) string {
+			if followsServers(a, c) {
+				return when(!c.ACL.Enabled, followsServersText)
+			}
 			return when(!c.ACL.Enabled, "ACLs are disabled: anyone who can reach the API has full access")
 		}, "acl { enabled = true default_policy = \"deny\" }"},
 		{"connect.enable_dataplane", exposedDataplane,
 			"acl { enabled = true default_policy = \"deny\" } and ports { grpc = -1 grpc_tls = 8503 }, or connect { enable_dataplane = false }"},
-		{"acl.default_policy", func(_ *Agent, c *config.Config) string {
+		{"acl.default_policy", func(a *Agent, c *config.Config) string {
+			if followsServers(a, c) {
+				return when(c.ACL.Enabled, followsServersText)
+			}
 			return when(c.ACL.Enabled && c.ACL.DefaultPolicy != "deny", "requests that match no ACL rule are allowed")
 		}, "acl { default_policy = \"deny\" }"},
 		{"acl.down_policy", func(_ *Agent, c *config.Config) string {
@@ -79,6 +85,13 @@ func securityChecks() []securityCheck {
 		{"data_dir", readableData, "chmod 700 this directory"},
 		{"config-dir", readableSources, "chmod 640 these files"},
 	}
+}
+
+const followsServersText = "this key is omitted, so the agent relies on servers that deny by default: its own endpoints are open while it knows none, " +
+	"and a client agent always answers their reads"
+
+func followsServers(a *Agent, c *config.Config) bool {
+	return c.ACL.Inherits && a.acls.announced.deny.Load()
 }
 
 func when(insecure bool, text string) string {

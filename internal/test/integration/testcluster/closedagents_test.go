@@ -215,3 +215,12 @@ func TestClientIsOpenUnlessItOmitsSettingsAndTheServersDeny(t *testing.T) {
 		})
 	}
 }
+
+func TestCheckSecurityNamesTheOmittedKey(t *testing.T) {
+	runOmittingClient(t, func(c *Cluster, client *Node) {
+		client.registerCart()
+		if findings := client.manage("GET", "/v1/agent/security", ""); strings.Count(findings, "relies on servers that deny by default") != 1 {
+			c.Errorf("the findings are %s", findings)
+		}
+	})
+}
