@@ -29,6 +29,8 @@ type Service struct {
 	Datacenter string
 	// DefaultDeny denies connections that match no intention.
 	DefaultDeny bool
+	// InheritsDeny, if set, reports whether such connections are denied for now, because this server follows another's default policy.
+	InheritsDeny func() bool
 	// StrictPermissions is acl.enable_strict_permissions.
 	StrictPermissions bool
 	// HasConsulSecondary reports whether a Consul datacenter replicates the entries. Nil means that none does.

@@ -60,10 +60,14 @@ func (n *Node) lead() {
 	})
 }
 
-// wantClosed checks that no running server answers a caller without a token.
+// wantClosed checks that no running server answers a caller without a token, or allows a connection without an intention.
 func (c *Cluster) wantClosed() {
 	c.Helper()
 	for _, n := range c.servers() {
+		decision := n.Get(withToken("/v1/connect/intentions/check?source=web&destination=db", managementToken))
+		if strings.Contains(decision, `"Allowed":true`) {
+			c.Errorf("a connection without an intention, at %s: %s", n.Name, decision)
+		}
 		for _, request := range []string{"PUT /v1/kv/other", "GET /v1/kv/secret", "GET /v1/kv/secret?stale", "GET /v1/kv/secret?consistent",
 			"GET /v1/snapshot", "GET /v1/operator/keyring", "GET /v1/agent/self", "PUT /v1/agent/maintenance?enable=true"} {
 			method, path, _ := strings.Cut(request, " ")
