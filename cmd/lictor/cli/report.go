@@ -21,7 +21,14 @@ type Report struct {
 
 // ReportFlags declares the client flags and -format.
 func (c *Console) ReportFlags(fs *flag.FlagSet) *Report {
-	r := &Report{Console: c, cn: c.ClientFlags(fs)}
+	r := c.FormatFlag(fs)
+	r.cn = c.ClientFlags(fs)
+	return r
+}
+
+// FormatFlag declares only -format, for a command without client flags. Call CheckFormat in place of Open.
+func (c *Console) FormatFlag(fs *flag.FlagSet) *Report {
+	r := &Report{Console: c}
 	fs.StringVar(&r.format, "format", "pretty", "Output `format`: pretty or json.")
 	return r
 }
@@ -59,6 +66,29 @@ func (r *Report) Print(v any, pretty func()) error {
 	pretty()
 	return nil
 }
+
+// NonNil returns a list that is [] in JSON, and not null, if it is empty.
+func NonNil[T any](list []T) []T {
+	if list == nil {
+		return []T{}
+	}
+	return list
+}
+
+// Verbatim decodes the fields of a response that the text output needs, and encodes as the whole response.
+type Verbatim[T any] struct {
+	Value T
+	raw   json.RawMessage
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (v *Verbatim[T]) UnmarshalJSON(text []byte) error {
+	v.raw = slices.Clone(text)
+	return json.Unmarshal(text, &v.Value)
+}
+
+// MarshalJSON implements json.Marshaler.
+func (v Verbatim[T]) MarshalJSON() ([]byte, error) { return v.raw.MarshalJSON() }
 
 // JSON prints a value, indented.
 func (c *Console) JSON(v any) error {

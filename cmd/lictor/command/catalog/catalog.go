@@ -16,12 +16,12 @@ import (
 
 // NewDatacenters implements "lictor catalog datacenters".
 func NewDatacenters(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	return func(ctx context.Context, args []string) error {
 		if err := cli.NoArguments(args); err != nil {
 			return err
 		}
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -29,8 +29,7 @@ func NewDatacenters(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, "/v1/catalog/datacenters", nil, &names); err != nil {
 			return cli.Failf("Error listing datacenters: %w", err)
 		}
-		c.Printf("%s\n", strings.Join(names, "\n"))
-		return nil
+		return report.Print(cli.NonNil(names), func() { c.Printf("%s\n", strings.Join(names, "\n")) })
 	}
 }
 
@@ -41,7 +40,7 @@ type nodeQuery struct {
 
 // NewNodes implements "lictor catalog nodes".
 func NewNodes(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	q := nodeQuery{meta: cli.Pairs{}}
 	detailed := fs.Bool("detailed", false, "Include full IDs, tagged addresses and metadata.")
 	fs.StringVar(&q.filter, "filter", "", "Filter `expression`, such as 'Meta.rack == a'.")
@@ -52,7 +51,7 @@ func NewNodes(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cli.NoArguments(args); err != nil {
 			return err
 		}
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -61,12 +60,11 @@ func NewNodes(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error listing nodes: %w", err)
 		}
 		defer c.ExplainList(cl, len(nodes) == 0)
-		if len(nodes) == 0 {
+		if len(nodes) == 0 && !report.IsJSON() {
 			c.Warnf("No nodes match the given query - try expanding your search.\n")
 			return nil
 		}
-		c.Columns(nodeTable(nodes, *detailed))
-		return nil
+		return report.Print(cli.NonNil(nodes), func() { c.Columns(nodeTable(nodes, *detailed)) })
 	}
 }
 
@@ -130,7 +128,7 @@ func nodeTable(nodes []catalog.Node, detailed bool) [][]string {
 
 // NewServices implements "lictor catalog services".
 func NewServices(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	meta := cli.Pairs{}
 	node := fs.String("node", "", "List only services on the node with this `name` or ID.")
 	fs.Var(meta, "node-meta", "List only services on nodes with this metadata, `key=value`. May be repeated.")
@@ -139,7 +137,7 @@ func NewServices(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cli.NoArguments(args); err != nil {
 			return err
 		}
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -148,21 +146,21 @@ func NewServices(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error listing services: %w", err)
 		}
 		defer c.ExplainList(cl, len(services) == 0)
-		if len(services) == 0 {
+		if len(services) == 0 && !report.IsJSON() {
 			c.Warnf("No services match the given query - try expanding your search.\n")
 			return nil
 		}
 		var table [][]string
 		for _, name := range slices.Sorted(maps.Keys(services)) {
+			slices.Sort(services[name])
+			services[name] = cli.NonNil(slices.Compact(services[name]))
 			row := []string{name}
 			if *tags {
-				slices.Sort(services[name])
-				row = append(row, strings.Join(slices.Compact(services[name]), ","))
+				row = append(row, strings.Join(services[name], ","))
 			}
 			table = append(table, row)
 		}
-		c.Columns(table)
-		return nil
+		return report.Print(services, func() { c.Columns(table) })
 	}
 }
 
@@ -182,7 +180,7 @@ func readServices(ctx context.Context, cl *apiclient.Client, node string, meta c
 		if apiclient.NotFound(err) {
 			err = nil
 		}
-		return nil, err
+		return services, err
 	}
 	for _, i := range on.Services {
 		services[i.Service] = append(services[i.Service], i.Tags...)

@@ -15,13 +15,13 @@ import (
 
 // NewInstances implements "lictor catalog instances".
 func NewInstances(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	filter := fs.String("filter", "", "Filter `expression`, such as 'v2 in Service.Tags'.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) != 1 || args[0] == "" {
 			return cli.Usagef("Expected one service name")
 		}
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -29,12 +29,13 @@ func NewInstances(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if *filter != "" {
 			params.Set("filter", *filter)
 		}
-		var entries []catalog.Entry
-		if err := cl.Get(ctx, "/v1/health/service/"+args[0], params, &entries); err != nil {
+		var response cli.Verbatim[[]catalog.Entry]
+		if err := cl.Get(ctx, "/v1/health/service/"+args[0], params, &response); err != nil {
 			return cli.Failf("Error listing instances: %w", err)
 		}
+		entries := response.Value
 		defer c.ExplainList(cl, len(entries) == 0)
-		if len(entries) == 0 {
+		if len(entries) == 0 && !report.IsJSON() {
 			c.Warnf("No instances match the given query - try expanding your search.\n")
 			return nil
 		}
@@ -42,8 +43,7 @@ func NewInstances(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		for _, e := range entries {
 			table = append(table, instanceRow(e))
 		}
-		c.Columns(table)
-		return nil
+		return report.Print(response, func() { c.Columns(table) })
 	}
 }
 

@@ -36,7 +36,7 @@ type keyringOptions struct {
 
 // NewKeyring implements "lictor keyring".
 func NewKeyring(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	var o keyringOptions
 	fs.StringVar(&o.install, "install", "", "Install a gossip `key` on all members without making it the primary key.")
 	fs.StringVar(&o.use, "use", "", "Make this installed `key` the primary key on all members.")
@@ -49,12 +49,15 @@ func NewKeyring(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cmp.Or(c.IgnoreNonFlags(args), o.check()); err != nil {
 			return err
 		}
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
 		c.Confirms = !o.list && !o.listPrimary
-		if err := o.do(ctx, c, cl); err != nil {
+		if c.Confirms && report.IsJSON() {
+			return cli.Failf("-format=json needs -list or -list-primary")
+		}
+		if err := o.do(ctx, report, cl); err != nil {
 			return cli.Failf("error: %w", err)
 		}
 		return nil
@@ -82,7 +85,8 @@ func (o keyringOptions) check() error {
 }
 
 // do announces the operation, which can be slow in a large cluster, and runs it.
-func (o keyringOptions) do(ctx context.Context, c *cli.Console, cl *apiclient.Client) error {
+func (o keyringOptions) do(ctx context.Context, report *cli.Report, cl *apiclient.Client) error {
+	c := report.Console
 	switch {
 	case o.install != "":
 		c.Printf("==> Installing new gossip encryption key...\n")
@@ -93,12 +97,13 @@ func (o keyringOptions) do(ctx context.Context, c *cli.Console, cl *apiclient.Cl
 	case o.remove != "":
 		c.Printf("==> Removing gossip encryption key...\n")
 		return o.change(ctx, cl, http.MethodDelete, o.remove)
+	case report.IsJSON():
 	case o.listPrimary:
 		c.Printf("==> Gathering installed primary encryption keys...\n")
 	default:
 		c.Printf("==> Gathering installed encryption keys...\n")
 	}
-	return o.show(ctx, c, cl)
+	return o.show(ctx, report, cl)
 }
 
 func (o keyringOptions) query() url.Values {
@@ -126,11 +131,15 @@ type poolKeys struct {
 	NumNodes          int
 }
 
-func (o keyringOptions) show(ctx context.Context, c *cli.Console, cl *apiclient.Client) error {
-	var pools []poolKeys
+func (o keyringOptions) show(ctx context.Context, report *cli.Report, cl *apiclient.Client) error {
+	var pools cli.Verbatim[[]poolKeys]
 	if err := cl.Get(ctx, "/v1/operator/keyring", o.query(), &pools); err != nil {
 		return err
 	}
+	return report.Print(pools, func() { o.print(report.Console, pools.Value) })
+}
+
+func (o keyringOptions) print(c *cli.Console, pools []poolKeys) {
 	slices.SortStableFunc(pools, func(a, b poolKeys) int {
 		if a.WAN != b.WAN {
 			return map[bool]int{true: -1, false: 1}[a.WAN]
@@ -152,7 +161,6 @@ func (o keyringOptions) show(ctx context.Context, c *cli.Console, cl *apiclient.
 			c.Printf("  %s %s\n", row[0], row[1])
 		}
 	}
-	return nil
 }
 
 func (p poolKeys) name() string {

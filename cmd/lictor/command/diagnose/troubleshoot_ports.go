@@ -24,10 +24,14 @@ const probeTimeout = 5 * time.Second
 
 // NewTroubleshootPorts implements "lictor troubleshoot ports".
 func NewTroubleshootPorts(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	report := c.FormatFlag(fs)
 	host := fs.String("host", "", "The `host` to probe. Default: the host in CONSUL_HTTP_ADDR, or localhost.")
 	ports := fs.String("ports", standardPorts, "Comma-separated TCP `ports` to probe.")
 	return func(ctx context.Context, args []string) error {
 		c.IgnoreArguments(args)
+		if err := report.CheckFormat(); err != nil {
+			return err
+		}
 		var wanted []string
 		for port := range strings.SplitSeq(*ports, ",") {
 			port = strings.TrimSpace(port)
@@ -36,7 +40,7 @@ func NewTroubleshootPorts(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			}
 			wanted = append(wanted, port)
 		}
-		return probePorts(ctx, c, cmp.Or(*host, hostOf(c.Getenv("CONSUL_HTTP_ADDR")), "localhost"), wanted)
+		return probePorts(ctx, report, cmp.Or(*host, hostOf(c.Getenv("CONSUL_HTTP_ADDR")), "localhost"), wanted)
 	}
 }
 
@@ -56,7 +60,7 @@ func hostOf(address string) string {
 const maxProbes = 16
 
 // probePorts probes TCP ports and prints the results in order. It fails if none is open.
-func probePorts(ctx context.Context, c *cli.Console, host string, ports []string) error {
+func probePorts(ctx context.Context, report *cli.Report, host string, ports []string) error {
 	open := make([]bool, len(ports))
 	slots := make(chan struct{}, maxProbes)
 	var all sync.WaitGroup
@@ -78,21 +82,39 @@ func probePorts(ctx context.Context, c *cli.Console, host string, ports []string
 		})
 	}
 	all.Wait()
-	for i, port := range ports {
-		if open[i] {
-			c.Printf("TCP: Port %s on %s is open\n", port, host)
-		} else {
-			c.Printf("TCP: Port %s on %s is closed, unreachable, or the connection timed out.\n", port, host)
-		}
+	if err := printPorts(report, host, ports, open); err != nil {
+		return err
 	}
 	if !isLoopback(host) && hidesAPI(ports, open) {
-		c.Hint("An agent seems to run there, but its HTTP API is not reachable. The API, the web UI and DNS listen only on loopback by default.\n" +
+		report.Console.Hint("An agent seems to run there, but its HTTP API is not reachable. The API, the web UI and DNS listen only on loopback by default.\n" +
 			"To serve other hosts, enable ACLs first, and then set client_addr. If that is set, check the firewall.")
 	}
 	if !slices.Contains(open, true) {
 		return cli.Failf("No probed port on %s is open: check that an agent is running and listening on that address (client_addr, bind_addr)", host)
 	}
 	return nil
+}
+
+func printPorts(report *cli.Report, host string, ports []string, open []bool) error {
+	type probe struct {
+		Host string
+		Port int
+		Open bool
+	}
+	probes := make([]probe, len(ports))
+	for i, port := range ports {
+		number, _ := strconv.Atoi(port) // validated with the flag
+		probes[i] = probe{host, number, open[i]}
+	}
+	return report.Print(probes, func() {
+		for i, port := range ports {
+			if open[i] {
+				report.Console.Printf("TCP: Port %s on %s is open\n", port, host)
+			} else {
+				report.Console.Printf("TCP: Port %s on %s is closed, unreachable, or the connection timed out.\n", port, host)
+			}
+		}
+	})
 }
 
 // hidesAPI reports whether the standard gossip port is open, but the standard ports of the HTTP API are not.

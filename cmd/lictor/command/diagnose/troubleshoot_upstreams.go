@@ -15,22 +15,41 @@ const maxListedUpstreams = 1000
 
 // NewTroubleshootUpstreams implements "lictor troubleshoot upstreams".
 func NewTroubleshootUpstreams(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	c.ClientFlags(fs) // accepted as in Consul, and unused
+	report := c.ReportFlags(fs) // the client flags are accepted as in Consul, and unused
 	admin := envoyAdminFlag(fs)
 	return func(ctx context.Context, args []string) error {
 		c.IgnoreArguments(args)
+		if err := report.CheckFormat(); err != nil {
+			return err
+		}
 		config, err := admin.config(ctx)
 		if err != nil {
 			return err
 		}
 		explicit, transparent := config.upstreams()
-		c.Printf("Explicit upstreams: %d\n", len(explicit))
-		listEnvoyUpstreams(c, explicit, "Envoy ID", "Address", "Clusters")
-		c.Printf("\nTransparent proxy upstreams: %d\n", len(transparent))
-		listEnvoyUpstreams(c, transparent, "IP addresses", "Clusters")
-		c.Printf("\nCheck an upstream with lictor troubleshoot proxy and -upstream-envoy-id or -upstream-ip. It also explains a missing one.\n")
-		return nil
+		result := struct{ Explicit, Transparent []upstreamJSON }{upstreamsJSON(explicit), upstreamsJSON(transparent)}
+		return report.Print(result, func() {
+			c.Printf("Explicit upstreams: %d\n", len(explicit))
+			listEnvoyUpstreams(c, explicit, "Envoy ID", "Address", "Clusters")
+			c.Printf("\nTransparent proxy upstreams: %d\n", len(transparent))
+			listEnvoyUpstreams(c, transparent, "IP addresses", "Clusters")
+			c.Printf("\nCheck an upstream with lictor troubleshoot proxy and -upstream-envoy-id or -upstream-ip. It also explains a missing one.\n")
+		})
 	}
+}
+
+// upstreamJSON is an upstream in the JSON output.
+type upstreamJSON struct {
+	EnvoyID             string `json:",omitempty"`
+	Addresses, Clusters []string
+}
+
+func upstreamsJSON(upstreams []envoyUpstream) []upstreamJSON {
+	all := make([]upstreamJSON, len(upstreams))
+	for i, u := range upstreams {
+		all[i] = upstreamJSON{u.id, cli.NonNil(u.addresses), cli.NonNil(u.clusters)}
+	}
+	return all
 }
 
 func listEnvoyUpstreams(c *cli.Console, upstreams []envoyUpstream, header ...string) {

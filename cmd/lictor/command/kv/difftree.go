@@ -84,7 +84,8 @@ func (t *tree) load(ctx context.Context, cl *apiclient.Client, c *cli.Console) e
 }
 
 // run compares the prefixes in args. One prefix is enough for two datacenters.
-func (d *treeDiff) run(ctx context.Context, cl *apiclient.Client, c *cli.Console, args []string) error {
+func (d *treeDiff) run(ctx context.Context, cl *apiclient.Client, report *cli.Report, args []string) error {
+	c := report.Console
 	if len(args) == 1 && d.fromDC != d.toDC {
 		args = []string{args[0], args[0]}
 	}
@@ -97,7 +98,11 @@ func (d *treeDiff) run(ctx context.Context, cl *apiclient.Client, c *cli.Console
 			return cli.Failf("Error reading %s: %w", t.label(""), err)
 		}
 	}
-	switch differ := d.print(c, from, to); {
+	differences, differ := d.compare(from, to)
+	if err := report.Print(cli.NonNil(differences), func() { d.print(c, from, to, differences) }); err != nil {
+		return err
+	}
+	switch {
 	case !d.exitCode:
 	case differ:
 		return &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("the prefixes differ")}
@@ -115,8 +120,14 @@ func folder(prefix string) string {
 	return prefix + "/"
 }
 
-// print prints the differences in values and flags, and reports whether any is certain. A key that ACLs may hide is not.
-func (d *treeDiff) print(c *cli.Console, from, to *tree) (differ bool) {
+// A difference is a key that two trees do not have with the same value and flags. From or To is nil if that tree lacks it.
+type difference struct {
+	Key      string // without the prefix
+	From, To *kv.Entry
+}
+
+// compare returns the differences in values and flags, and reports whether any is certain. A key that ACLs may hide is not.
+func (d *treeDiff) compare(from, to *tree) (differences []difference, certain bool) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(from.entries)), maps.Keys(to.entries))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
@@ -124,18 +135,35 @@ func (d *treeDiff) print(c *cli.Console, from, to *tree) (differ bool) {
 		b, inTo := to.entries[name]
 		switch {
 		case !inTo:
-			c.Printf("Only in %s: %s\n", from.label(""), cli.Printable(name))
-			differ = differ || !to.filtered
+			differences = append(differences, difference{name, &a, nil})
+			certain = certain || !to.filtered
 		case !inFrom:
-			c.Printf("Only in %s: %s\n", to.label(""), cli.Printable(name))
-			differ = differ || !from.filtered
+			differences = append(differences, difference{name, nil, &b})
+			certain = certain || !from.filtered
 		case a.Flags != b.Flags || !bytes.Equal(a.Value, b.Value):
-			differ = true
+			differences = append(differences, difference{name, &a, &b})
+			certain = true
+		}
+		if d.namesOnly {
+			a.Value, b.Value = nil, nil
+		}
+	}
+	return differences, certain
+}
+
+func (d *treeDiff) print(c *cli.Console, from, to *tree, differences []difference) {
+	for _, diff := range differences {
+		name, a, b := diff.Key, diff.From, diff.To
+		switch {
+		case b == nil:
+			c.Printf("Only in %s: %s\n", from.label(""), cli.Printable(name))
+		case a == nil:
+			c.Printf("Only in %s: %s\n", to.label(""), cli.Printable(name))
+		default:
 			c.Printf("Keys %s and %s differ\n", from.label(name), to.label(name))
 			if !d.namesOnly {
 				printDiff(c, version{from.label(name), a.Flags, a.Value}, version{to.label(name), b.Flags, b.Value})
 			}
 		}
 	}
-	return differ
 }

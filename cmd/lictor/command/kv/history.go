@@ -146,16 +146,16 @@ func printRevisions(report *cli.Report, revisions []*revision.Revision) error {
 
 // NewDiff implements "lictor kv diff".
 func NewDiff(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	var trees treeDiff
 	trees.declare(fs)
 	return func(ctx context.Context, args []string) error {
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		switch {
 		case err != nil:
 			return err
 		case trees.recurse:
-			return trees.run(ctx, cl, c, args)
+			return trees.run(ctx, cl, report, args)
 		case trees != treeDiff{}:
 			return cli.Failf("Error! -from-datacenter, -to-datacenter, -keys and -exit-code need -recurse")
 		}
@@ -171,8 +171,7 @@ func NewDiff(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		printDiff(c, versionOf(from), versionOf(to))
-		return nil
+		return report.Print(struct{ From, To *revision.Revision }{from, to}, func() { printDiff(c, versionOf(from), versionOf(to)) })
 	}
 }
 

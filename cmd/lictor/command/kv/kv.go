@@ -22,8 +22,8 @@ const noteUsage = "A change note `text` for KV history."
 
 // NewGet implements "lictor kv get".
 func NewGet(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
-	v := &entryView{console: c}
+	report := c.ReportFlags(fs)
+	v := &entryView{console: c, report: report}
 	fs.BoolVar(&v.base64, "base64", false, "Print values in base64.")
 	fs.BoolVar(&v.detailed, "detailed", false, "Include flags, indexes and the session.")
 	fs.BoolVar(&v.keys, "keys", false, "List key names without values. With -recurse, list all keys under the prefix.")
@@ -37,7 +37,7 @@ func NewGet(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if key == "" && !v.keys && !*recurse {
 			return cli.Failf(missingKey)
 		}
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -60,6 +60,7 @@ func NewGet(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 // entryView prints entries.
 type entryView struct {
 	console          *cli.Console
+	report           *cli.Report
 	base64, detailed bool
 	keys             bool // without values
 }
@@ -71,10 +72,11 @@ func (v *entryView) names(ctx context.Context, cl *apiclient.Client, prefix, sep
 		return cli.Failf("Error querying Consul agent: %w", err)
 	}
 	defer v.console.ExplainList(cl, len(names) == 0)
-	for _, name := range names {
-		v.console.Printf("%s\n", name)
-	}
-	return nil
+	return v.report.Print(cli.NonNil(names), func() {
+		for _, name := range names {
+			v.console.Printf("%s\n", name)
+		}
+	})
 }
 
 func (v *entryView) tree(ctx context.Context, cl *apiclient.Client, prefix string) error {
@@ -83,6 +85,19 @@ func (v *entryView) tree(ctx context.Context, cl *apiclient.Client, prefix strin
 		return err
 	}
 	defer v.console.ExplainList(cl, len(entries) == 0)
+	if v.keys {
+		dropValues(entries)
+	}
+	return v.report.Print(cli.NonNil(entries), func() { v.printTree(entries) })
+}
+
+func dropValues(entries []kv.Entry) {
+	for i := range entries {
+		entries[i].Value = nil
+	}
+}
+
+func (v *entryView) printTree(entries []kv.Entry) {
 	for i, e := range entries {
 		switch {
 		case v.detailed:
@@ -94,7 +109,6 @@ func (v *entryView) tree(ctx context.Context, cl *apiclient.Client, prefix strin
 			v.console.Printf("%s:%s\n", e.Key, v.value(e))
 		}
 	}
-	return nil
 }
 
 func readTree(ctx context.Context, cl *apiclient.Client, prefix string) ([]kv.Entry, error) {
@@ -114,6 +128,8 @@ func (v *entryView) one(ctx context.Context, cl *apiclient.Client, key string) e
 		return cli.Failf("Error! No key exists at: %s", key)
 	case err != nil:
 		return cli.Failf("Error querying Consul agent: %w", err)
+	case v.report.IsJSON():
+		return v.console.JSON(entries[0])
 	case v.detailed:
 		v.detail(entries[0])
 	default:

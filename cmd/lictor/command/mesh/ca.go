@@ -11,9 +11,9 @@ import (
 
 // NewConnectCAGetConfig implements "lictor connect ca get-config".
 func NewConnectCAGetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	return func(ctx context.Context, _ []string) error {
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -21,7 +21,7 @@ func NewConnectCAGetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, "/v1/connect/ca/configuration", nil, &settings); err != nil {
 			return cli.Failf("Error querying CA configuration: %w", err)
 		}
-		return c.JSON(settings)
+		return c.JSON(settings) // in either format
 	}
 }
 

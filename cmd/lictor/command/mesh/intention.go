@@ -152,12 +152,12 @@ func replaceIntention(ctx context.Context, cl *apiclient.Client, id string, i *c
 
 // NewIntentionCheck implements "lictor intention check".
 func NewIntentionCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	return func(ctx context.Context, args []string) error {
 		if len(args) != 2 {
 			return &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("Error: command requires exactly two arguments: src and dst")}
 		}
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -166,11 +166,9 @@ func NewIntentionCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return &cli.ExitError{Code: cli.ExitNoMatch, Err: fmt.Errorf("Error checking the connection: %w", err)}
 		}
 		if !response.Allowed {
-			c.Printf("Denied\n")
-			return &cli.ExitError{Code: cli.ExitFailure}
+			return cmp.Or[error](report.Print(response, func() { c.Printf("Denied\n") }), &cli.ExitError{Code: cli.ExitFailure})
 		}
-		c.Printf("Allowed\n")
-		return nil
+		return report.Print(response, func() { c.Printf("Allowed\n") })
 	}
 }
 
@@ -201,12 +199,12 @@ func NewIntentionDelete(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 // NewIntentionGet implements "lictor intention get".
 func NewIntentionGet(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	return func(ctx context.Context, args []string) error {
 		if len(args) != 1 && len(args) != 2 {
 			return cli.Failf("Error: command requires exactly 1 or 2 arguments")
 		}
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -236,16 +234,15 @@ func NewIntentionGet(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if i.CreatedAt != nil {
 			rows = append(rows, []string{"Created At:", i.CreatedAt.Local().Format(time.RFC850)})
 		}
-		c.Columns(rows)
-		return nil
+		return report.Print(i, func() { c.Columns(rows) })
 	}
 }
 
 // NewIntentionList implements "lictor intention list".
 func NewIntentionList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	return func(ctx context.Context, _ []string) error {
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -254,7 +251,7 @@ func NewIntentionList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Failed to retrieve the intentions list: %w", err)
 		}
 		defer c.ExplainList(cl, len(all) == 0)
-		if len(all) == 0 {
+		if len(all) == 0 && !report.IsJSON() {
 			c.Warnf("There are no intentions.\n")
 			return nil
 		}
@@ -262,15 +259,16 @@ func NewIntentionList(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		for _, i := range all {
 			rows = append(rows, []string{i.ID, i.SourceName, i.Action, i.DestinationName, fmt.Sprint(i.Precedence)})
 		}
-		c.Columns(rows)
-		explainPeerSources(c, all)
-		return nil
+		return report.Print(cli.NonNil(all), func() {
+			c.Columns(rows)
+			explainPeerSources(c, all)
+		})
 	}
 }
 
 // NewIntentionMatch implements "lictor intention match".
 func NewIntentionMatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	source := fs.Bool("source", false, "Match the service as the source.")
 	destination := fs.Bool("destination", false, "Match the service as the destination, which is the default.")
 	return func(ctx context.Context, args []string) error {
@@ -284,7 +282,7 @@ func NewIntentionMatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if *source {
 			by = "source"
 		}
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -292,11 +290,12 @@ func NewIntentionMatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return cli.Failf("Error matching the connection: %w", err)
 		}
-		for _, i := range all {
-			c.Printf("%s\n", intentionSummary(i))
-		}
-		explainPeerSources(c, all)
-		return nil
+		return report.Print(cli.NonNil(all), func() {
+			for _, i := range all {
+				c.Printf("%s\n", intentionSummary(i))
+			}
+			explainPeerSources(c, all)
+		})
 	}
 }
 

@@ -37,9 +37,9 @@ type autopilotConfig struct {
 
 // NewAutopilotGetConfig implements "lictor operator autopilot get-config".
 func NewAutopilotGetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	return func(ctx context.Context, _ []string) error {
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -47,15 +47,16 @@ func NewAutopilotGetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cl.Get(ctx, autopilotPath, nil, &a); err != nil {
 			return cli.Failf("Error querying Autopilot configuration: %w", err)
 		}
-		c.Printf("CleanupDeadServers = %t\n", a.CleanupDeadServers)
-		c.Printf("LastContactThreshold = %s\n", a.LastContactThreshold)
-		c.Printf("MaxTrailingLogs = %d\n", a.MaxTrailingLogs)
-		c.Printf("MinQuorum = %d\n", a.MinQuorum)
-		c.Printf("ServerStabilizationTime = %s\n", a.ServerStabilizationTime)
-		c.Printf("RedundancyZoneTag = %q\n", a.RedundancyZoneTag)
-		c.Printf("DisableUpgradeMigration = %t\n", a.DisableUpgradeMigration)
-		c.Printf("UpgradeVersionTag = %q\n", a.UpgradeVersionTag)
-		return nil
+		return report.Print(a, func() {
+			c.Printf("CleanupDeadServers = %t\n", a.CleanupDeadServers)
+			c.Printf("LastContactThreshold = %s\n", a.LastContactThreshold)
+			c.Printf("MaxTrailingLogs = %d\n", a.MaxTrailingLogs)
+			c.Printf("MinQuorum = %d\n", a.MinQuorum)
+			c.Printf("ServerStabilizationTime = %s\n", a.ServerStabilizationTime)
+			c.Printf("RedundancyZoneTag = %q\n", a.RedundancyZoneTag)
+			c.Printf("DisableUpgradeMigration = %t\n", a.DisableUpgradeMigration)
+			c.Printf("UpgradeVersionTag = %q\n", a.UpgradeVersionTag)
+		})
 	}
 }
 

@@ -23,18 +23,17 @@ type raftServer struct {
 
 // NewRaftListPeers implements "lictor operator raft list-peers".
 func NewRaftListPeers(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	return func(ctx context.Context, _ []string) error {
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
-		var raft struct{ Servers []raftServer }
+		var raft cli.Verbatim[struct{ Servers []raftServer }]
 		if err := cl.Get(ctx, "/v1/operator/raft/configuration", nil, &raft); err != nil {
 			return cli.Failf("Error getting peers: Failed to retrieve raft configuration: %w", err)
 		}
-		c.Columns(peerTable(raft.Servers))
-		return nil
+		return report.Print(raft, func() { c.Columns(peerTable(raft.Value.Servers)) })
 	}
 }
 

@@ -24,7 +24,7 @@ type usageOptions struct{ billable, connect, all bool }
 
 // NewUsageInstances implements "lictor operator usage instances".
 func NewUsageInstances(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
-	cn := c.ClientFlags(fs)
+	report := c.ReportFlags(fs)
 	var o usageOptions
 	fs.BoolVar(&o.billable, "billable", false, "Print only billable service and node counts.")
 	fs.BoolVar(&o.connect, "connect", false, "Print only service mesh instance counts.")
@@ -33,7 +33,7 @@ func NewUsageInstances(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err := cli.NoArguments(args); err != nil {
 			return err
 		}
-		cl, err := cn.Client()
+		cl, err := report.Open(nil)
 		if err != nil {
 			return err
 		}
@@ -43,16 +43,16 @@ func NewUsageInstances(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		var response struct {
 			Usage             map[string]usage
-			FailedDatacenters map[string]string
+			FailedDatacenters map[string]string `json:",omitempty"`
 		}
 		if err := cl.Get(ctx, "/v1/operator/usage", q, &response); err != nil {
 			return cli.Failf("Error fetching usage information: %w", err)
 		}
-		o.print(c, response.Usage)
+		err = report.Print(response, func() { o.print(c, response.Usage) })
 		for _, name := range slices.Sorted(maps.Keys(response.FailedDatacenters)) {
 			c.Warnf("Warning: the totals exclude datacenter %q: %s\n", name, response.FailedDatacenters[name])
 		}
-		return nil
+		return err
 	}
 }
 

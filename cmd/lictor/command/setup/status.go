@@ -18,16 +18,22 @@ import (
 
 // NewStatus implements "lictor init status".
 func NewStatus(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	output := c.FormatFlag(fs)
 	var d dirFlags
 	d.declareWithPrimary(fs)
 	wait := fs.Duration("wait", 30*time.Second, "The `duration` to wait for agents to load their certificates and tokens.")
 	return func(ctx context.Context, args []string) error {
+		if err := output.CheckFormat(); err != nil {
+			return err
+		}
 		cl, err := d.load(args)
 		if err != nil {
 			return err
 		}
 		rows, err := cl.awaitCertificates(ctx, *wait)
-		c.Columns(rows)
+		if rows != nil {
+			err = errors.Join(err, printCertificates(output, rows))
+		}
 		cl.warnExpiring(c)
 		if rows == nil {
 			return err
@@ -42,6 +48,18 @@ func NewStatus(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		return err
 	}
+}
+
+// printCertificates prints the table of awaitCertificates. In JSON, its headings are the field names.
+func printCertificates(output *cli.Report, rows [][]string) error {
+	agents := make([]map[string]string, len(rows)-1)
+	for i, row := range rows[1:] {
+		agents[i] = map[string]string{}
+		for column, heading := range rows[0] {
+			agents[i][heading] = row[column]
+		}
+	}
+	return output.Print(agents, func() { output.Console.Columns(rows) })
 }
 
 // warnExpiring warns when the agents report certificate_expiring. It skips unreadable files, which awaitCertificates reports.
