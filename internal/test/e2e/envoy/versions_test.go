@@ -96,6 +96,7 @@ func isRBACResult(name string) bool {
 func (s scene) usedMetrics() map[string]uint64 {
 	s.t.Helper()
 	awaitAllowed(s.t, s.web.dial, allProtocols()...)
+	awaitAllowed(s.t, s.native("web", s.services), tcpStream()) // counts TLS 1.3, which sidecars do not use
 	awaitDenied(s.t, s.native("other", s.services), allProtocols()...)
 	// Envoy creates these when a status or failure first occurs, which depends on how soon the instances were healthy.
 	occasional := regexp.MustCompile(`\.upstream_rq_(5\d\d|5xx)$|\.(internal|external)\.upstream_rq_|\.grpc\..*\.(14|failure)$`)
