@@ -95,10 +95,8 @@ func issues(issuer, cert *x509.Certificate) bool {
 	return bytes.Equal(cert.RawIssuer, issuer.RawSubject) && cert.CheckSignatureFrom(issuer) == nil
 }
 
-func issuesAny(issuers, certs []*x509.Certificate) bool {
-	return slices.ContainsFunc(issuers, func(issuer *x509.Certificate) bool {
-		return slices.ContainsFunc(certs, func(cert *x509.Certificate) bool { return issues(issuer, cert) })
-	})
+func issuesAny(issuer *x509.Certificate, certs []*x509.Certificate) bool {
+	return slices.ContainsFunc(certs, func(cert *x509.Certificate) bool { return issues(issuer, cert) })
 }
 
 // spareDepth returns how many levels of CAs the path length constraints of a chain allow below its first certificate.

@@ -107,7 +107,7 @@ func TestCompanySignedRoot(t *testing.T) {
 		}
 		removal, err := primary.Remove(t.Context(), acl.AllowAll(), &ca.RemoveRootRequest{ID: firstID, Force: true})
 		noError(t, err)
-		if len(removal.Warnings) != 2 || !strings.Contains(removal.Warnings[0], "Envoy trusts the whole chain") {
+		if len(removal.Warnings) > 0 { // no proxy trusts the company's CAs
 			t.Errorf("warnings: %q", removal.Warnings)
 		}
 	})
