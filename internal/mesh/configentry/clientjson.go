@@ -50,6 +50,12 @@ func normalizeForComparison(c Content) {
 			s.LegacyID, s.LegacyMeta = "", nil
 			s.LegacyCreateTime, s.LegacyUpdateTime = nil, nil
 		}
+	case *Router:
+		for _, route := range c.Routes {
+			if d := route.Destination; d != nil && d.Namespace == defaultName { // older Consul versions fill it in
+				d.Namespace = ""
+			}
+		}
 	case *Splitter:
 		for i, split := range c.Splits {
 			c.Splits[i].Weight = float32(math.Round(float64(split.Weight*100))) / 100 // Consul's precision

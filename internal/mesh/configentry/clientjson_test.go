@@ -50,6 +50,8 @@ func TestNormalJSON(t *testing.T) {
 		{`{"Kind":"service-intentions","Name":"a","Sources":[{"Name":"*","Action":"deny"},{"Name":"b","Action":"allow"}]}`,
 			`{"Kind":"service-intentions","Name":"a","Sources":[{"Name":"b","Action":"allow","Precedence":9,"Type":"consul","LegacyID":"x",
 			"LegacyCreateTime":"2020-01-01T00:00:00Z"},{"Name":"*","Action":"deny"}]}`, true},
+		{`{"Kind":"service-router","Name":"a","Routes":[{"Destination":{"Service":"b"}}]}`,
+			`{"Kind":"service-router","Name":"a","Routes":[{"Destination":{"Service":"b","Namespace":"default"}}]}`, true},
 		{`{"Kind":"http-route","Name":"a","Hostnames":[],"Rules":[{"Filters":{"Headers":[]}}]}`,
 			`{"Kind":"http-route","Name":"a","Rules":[{}],"Status":{"Conditions":[{"Type":"Accepted"}]}}`, true},
 		{`{"Kind":"api-gateway","Name":"a","Listeners":[{"Port":1,"Protocol":"tcp","TLS":{"Certificates":[{"Name":"c"}]}}]}`,
