@@ -141,7 +141,7 @@ func TestApplyConvergesAfterFailures(t *testing.T) {
 	const seed = 1
 	random := rand.New(rand.NewPCG(seed, 0))
 	apply := func(f *randomFolder, hook writeHook) (int, string) {
-		return a.lictorWithHook(hook, "apply", "-prune=app", "-allow-delete-all", "-format=json", newFolder(t, f.files))
+		return a.lictorWithHook(hook, "apply", "-token=root", "-prune=app", "-allow-delete-all", "-format=json", newFolder(t, f.files))
 	}
 	failures := 0
 	for round := range 15 {

@@ -171,6 +171,7 @@ func TestImportStopsAtTheFirstKeyThatFails(t *testing.T) {
 	if out := a.expect(0, "", "kv get -keys x/"); out != "x/a\n" {
 		t.Errorf("the keys are %q", out)
 	}
+	a.expect(1, "Imported: y/a\nError!", "kv import", `[{"key":"y/a"}, {"key":"y/line\nbreak"}, {"key":"y/c"}]`)
 	a.expect(1, "not valid UTF-8", "kv import", "[{\"key\":\"caf\xe9\"}]")
 	a.expect(0, "", "kv import -prefix=caf\xe9", `[{"key":"a","value":"MQ=="}, {"key":"b"}]`)
 	a.expect(0, "1", "kv get caf\xe9/a")

@@ -8,6 +8,8 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"lictor/internal/apiclient"
@@ -36,8 +38,14 @@ func (op Op) size() int {
 	return len(encoded) + 1
 }
 
-// Alone reports whether no transaction can hold the operation, because it is too large or JSON would alter its key.
-func (op Op) Alone() bool { return 1+op.size() > MaxBytes || !utf8.ValidString(op.Key) }
+// Alone reports whether the operation cannot be part of a transaction, because of its size or its key.
+func (op Op) Alone() bool { return 1+op.size() > MaxBytes || !IsPlainName(op.Key) }
+
+// IsPlainName reports whether a name is printable UTF-8. JSON would alter an invalid key. By default, agents refuse an unprintable
+// one in a path, so a transaction would create a key that other commands cannot read or delete.
+func IsPlainName(name string) bool {
+	return utf8.ValidString(name) && !strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) })
+}
 
 // Batches splits ops into as few transactions as their order allows. A repeated key starts a new batch, so that each write of it
 // has its own index.
@@ -58,7 +66,7 @@ func batchLength(ops []Op) int {
 	size := 1
 	for i, op := range ops {
 		size += op.size()
-		if size > MaxBytes || seen[op.Key] || !utf8.ValidString(op.Key) {
+		if size > MaxBytes || seen[op.Key] || !IsPlainName(op.Key) {
 			return max(i, 1)
 		}
 		seen[op.Key] = true

@@ -40,6 +40,7 @@ func TestBatches(t *testing.T) {
 		"full":         {sets(257), []int{128, 128, 1}},
 		"repeated key": {slices.Concat(sets(3), sets(2)), []int{3, 2}},
 		"large value":  {slices.Insert(sets(4), 2, Op{Key: "large", Value: make([]byte, MaxBytes)}), []int{2, 1, 2}},
+		"unprintable":  {slices.Insert(sets(4), 2, Op{Key: "a\nb"}), []int{2, 1, 2}},
 		"not UTF-8":    {slices.Insert(sets(4), 2, Op{Key: "\xff"}), []int{2, 1, 2}},
 	} {
 		var got []int

@@ -16,7 +16,7 @@ func TestExportWritesOnlyWhatApplyReadsBack(t *testing.T) {
 	x := &export{console: new(cli.Console)}
 	kept := []string{"app/a", "app/b", "both/child", "a b/#%41+\u00fc"}
 	odd := []string{
-		"both", "App/c", "twin", "TWIN", "/lead", "up/../../../out", "a//b", "slash/", "app/.env", "app/a~", "a\nb", `a\b`, "caf\ufffd",
+		"both", "App/c", "twin", "TWIN", "/lead", "up/../../../out", "a//b", "slash/", "app/.env", "app/a~", "a\nb", "a\u00a0b", `a\b`, "caf\ufffd",
 		strings.Repeat("x", 256), strings.Repeat("x/", 500) + "x",
 	}
 	for _, key := range slices.Concat(kept, odd, []string{inventoryPrefix + "shop"}) {

@@ -5,8 +5,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
+
+	"lictor/cmd/lictor/bulkkv"
 )
 
 // The limits of common file systems, in bytes. That of a path leaves room for the folder's own.
@@ -21,8 +22,8 @@ func unusablePath(file string) string {
 	switch {
 	case strings.ContainsRune(file, utf8.RuneError): // the agent's JSON has it in place of each invalid byte
 		return "its name is not valid UTF-8"
-	case strings.ContainsFunc(file, unicode.IsControl), strings.Contains(file, `\`):
-		return "its name has a control character or a backslash"
+	case !bulkkv.IsPlainName(file), strings.Contains(file, `\`):
+		return "its name has an invisible character or a backslash"
 	case len(file) > maxPathLength:
 		return "its name is too long for a path"
 	}

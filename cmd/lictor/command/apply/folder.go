@@ -7,8 +7,8 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
-	"unicode/utf8"
 
+	"lictor/cmd/lictor/bulkkv"
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/entryfile"
 	"lictor/internal/acl"
@@ -42,6 +42,14 @@ type policyFile struct {
 type entryFile struct {
 	path  string // for messages
 	entry *configentry.Entry
+}
+
+// warnings describes the parts of the file that probably lack the intended effect.
+func (p *policyFile) warnings() []string {
+	if strings.TrimSpace(p.rules) == "" {
+		return []string{"the file is empty, so the policy has no rules"}
+	}
+	return acl.RuleWarnings(p.rules)
 }
 
 // policyID returns the identity of a policy's name. Servers ignore its letter case.
@@ -118,8 +126,8 @@ func (f *folder) add(file string, read func() ([]byte, error)) error {
 
 func (f *folder) addKey(key string, value []byte) error {
 	switch {
-	case !utf8.ValidString(key):
-		return errors.New("the name is not valid UTF-8: rename the file")
+	case !bulkkv.IsPlainName(key):
+		return fmt.Errorf("the key %+q has characters that are invisible or not UTF-8: rename the file", key)
 	case strings.HasPrefix(key, inventoryPrefix):
 		return fmt.Errorf("keys under %s are reserved for the inventories of -prune", inventoryPrefix)
 	}
@@ -173,6 +181,9 @@ func parseEntry(content []byte) (*configentry.Entry, error) {
 	e, err := entryfile.Parse(string(text))
 	if err != nil {
 		return nil, err
+	}
+	if !bulkkv.IsPlainName(e.Name) { // no request could read or delete the entry
+		return nil, fmt.Errorf("the name %+q has invisible characters", e.Name)
 	}
 	return e, configentry.Check(e)
 }

@@ -69,6 +69,8 @@ func TestFolderNamesEveryFaultyFile(t *testing.T) {
 		"config/field.hcl":               {webDefaults + "Protocl = 1", "Protocl"},
 		"config/value.hcl":               {webDefaults + `Protocol = "smtp"`, "smtp"},
 		"config/web.yaml":                {"", ".hcl or .json"},
+		"kv/a\u00a0b.txt":                {"", "invisible"},
+		"config/space.hcl":               {strings.ReplaceAll(webDefaults, "web", "web\u00a0"), "invisible"},
 		"kv/lictor/apply/shop":           {"", "reserved"},
 	}
 	files := map[string]string{"policies/a.hcl": "", "config/web.hcl": webDefaults}
@@ -79,13 +81,19 @@ func TestFolderNamesEveryFaultyFile(t *testing.T) {
 	lines := strings.Split(filepath.ToSlash(fmt.Sprint(err)), "\n")
 	for name, fault := range faults {
 		if !slices.ContainsFunc(lines, func(line string) bool {
-			return strings.Contains(line, name+": ") && strings.Contains(line, fault.cause)
+			return strings.Contains(line, cli.Printable(name)+": ") && strings.Contains(line, fault.cause)
 		}) {
 			t.Errorf("no line names %s with %q:\n%v", name, fault.cause, err)
 		}
 	}
 	if len(lines) != len(faults) {
 		t.Errorf("%d lines for %d faults:\n%v", len(lines), len(faults), err)
+	}
+}
+
+func TestEmptyPolicyFileWarns(t *testing.T) {
+	if got := mustLoad(t, map[string]string{"policies/a.hcl": "\n"}).policies["a"].warnings(); len(got) != 1 {
+		t.Errorf("got %q", got)
 	}
 }
 

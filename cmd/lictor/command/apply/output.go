@@ -7,7 +7,6 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/entryfile"
-	"lictor/internal/acl"
 )
 
 // diff returns the lines of a unified diff without its headers. A line of dots separates its hunks.
@@ -42,7 +41,7 @@ func (r *run) printValid(f *folder) error {
 	r.progress.Stop()
 	named := f.inventory()
 	for _, id := range named.Policies {
-		r.warnAbout(f.policies[id].path, acl.RuleWarnings(f.policies[id].rules))
+		r.warnAbout(f.policies[id].path, f.policies[id].warnings())
 	}
 	for _, id := range named.Config {
 		r.warnAbout(f.entries[id].path, entryfile.Warnings(f.entries[id].entry))

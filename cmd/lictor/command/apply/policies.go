@@ -109,7 +109,7 @@ func (s *storedPolicies) change(file *policyFile) (*change, error) {
 	policy.Rules = file.rules
 	return &change{
 		Action: action, Type: typePolicy, Name: file.name, Diff: diff([]byte(oldRules), []byte(file.rules)),
-		path: file.path, warnings: acl.RuleWarnings(file.rules), policy: &policy,
+		path: file.path, warnings: file.warnings(), policy: &policy,
 	}, nil
 }
 
