@@ -31,7 +31,6 @@ var (
 	TokensByService        = Feature{"listing tokens by service name", v1(16, 2)}
 	TemplatedPolicies      = Feature{"a templated policy", v1(17, 0)}
 	PolicyBindingRules     = Feature{"a binding rule of type policy", v1(18, 0)}
-	StrictPermissions      = Feature{"the checks of acl.enable_strict_permissions", v2(0, 4)}
 )
 
 // templates has the templated policies that came after TemplatedPolicies.
