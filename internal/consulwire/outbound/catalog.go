@@ -322,6 +322,9 @@ func findAddress(ctx context.Context, c *call, q *catalog.AtAddress) (*catalog.A
 }
 
 func readVirtualIP(ctx context.Context, c *call, q *catalog.VirtualAddress) (string, wire.QueryMeta, error) {
+	if q.Peer != "" { // the request below would return the address of the local service with that name
+		return "", wire.QueryMeta{}, c.needsLictor("the virtual IP of a peer's service")
+	}
 	if !c.has(consulversion.VirtualIPs) { // it assigns none
 		return "", volatileMeta, nil
 	}
