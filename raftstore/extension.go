@@ -16,11 +16,8 @@ import (
 //	Addr of a heartbeat or vote response    the sender's address history
 const extensionPrefix = "lictor1"
 
-// Flags of a vote request.
-const (
-	flagNoLease     = "no-lease"    // no earlier leader holds a lease
-	flagUnconfirmed = "unconfirmed" // the candidate may be a clone
-)
+// flagUnconfirmed in a vote request says that the candidate may be a clone.
+const flagUnconfirmed = "unconfirmed"
 
 // extension encodes words in the format described at extensionPrefix.
 func extension(words ...string) []byte {

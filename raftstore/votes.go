@@ -21,9 +21,6 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 		return err
 	}
 	var flags []string
-	if t.fence.waived(args.Term) {
-		flags = append(flags, flagNoLease)
-	}
 	if !t.clones.selfConfirmed() {
 		flags = append(flags, flagUnconfirmed)
 	}
@@ -40,7 +37,7 @@ func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 	return t.clones.countVote(id, address, args.Term, response.RPCHeader)
 }
 
-// handleRequestVote responds to a vote request, and blocks for as long as the fence requires.
+// handleRequestVote responds to a vote request. After a restart, it blocks for abstainDelay.
 func (t *transport) handleRequestVote(call raft.RPC, args *raft.RequestVoteRequest) {
 	flags, _ := parseExtension(*candidateField(args))
 	if slices.Contains(flags, flagUnconfirmed) && t.node.peers.address(raft.ServerID(args.ID), "") != string(args.Addr) {
