@@ -29,10 +29,8 @@ func TestCatalog(t *testing.T) {
 	defer views.Stop()
 	view.HandleList(views, catalog.ServiceHealthQuery, service.ServiceHealth())
 	view.Handle(views, catalog.NodeQuery, service.Node)
-	view.Handle(views, catalog.PeerQuery(catalog.NodeQuery), service.Node)
 	view.Handle(views, catalog.AddressQuery, service.AtAddress)
 	view.Handle(views, catalog.VirtualAddressQuery, service.VirtualAddress)
-	view.Handle(views, catalog.PeerQuery(catalog.VirtualAddressQuery), service.VirtualAddress)
 	token := ""
 	s := New(Config{Lookup: FromViews(views, "n1", nil), Datacenter: "dc1", Settings: Defaults(), Token: func() string { return token }})
 	defer s.Stop()

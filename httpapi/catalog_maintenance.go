@@ -21,6 +21,5 @@ func (h catalogHandler) maintenance(_ http.ResponseWriter, r *http.Request) (any
 	if m.Enable, err = parseEnable(r); err != nil {
 		return nil, err
 	}
-	done, err := catalog.SetMaintenanceMethod.Call(r.Context(), h.Caller, rpcHeader(r), m)
-	return done, err
+	return catalog.SetMaintenanceMethod.Call(r.Context(), h.Caller, rpcHeader(r), m)
 }

@@ -30,8 +30,7 @@ func (h kvHistoryHandler) plan(_ http.ResponseWriter, r *http.Request) (any, err
 			return nil, badRequest("Invalid limit: " + strconv.Quote(q.Get("limit")))
 		}
 	}
-	plan, err := call(h.Server, r, history.PlanMethod, request)
-	return plan, err
+	return call(h.Server, r, history.PlanMethod, request)
 }
 
 // apply handles PUT /v1/kv-history/apply.
@@ -52,6 +51,5 @@ func (h kvHistoryHandler) apply(_ http.ResponseWriter, r *http.Request) (any, er
 				fmt.Sprintf("The value of key %q has %d bytes, but %s is %d", c.Key, len(c.Value), kvSizeSetting, h.MaxValueSize)}
 		}
 	}
-	result, err := call(h.Server, r, history.RestoreMethod, &restore)
-	return result, err
+	return call(h.Server, r, history.RestoreMethod, &restore)
 }

@@ -19,8 +19,7 @@ func (h operatorHandler) top(_ http.ResponseWriter, r *http.Request) (any, error
 			return nil, badRequest(fmt.Sprintf("invalid limit %.40q: must be between 1 and %d", text, top.MaxLimit))
 		}
 	}
-	report, err := call(h.Server, r, top.Method, &q)
-	return report, err
+	return call(h.Server, r, top.Method, &q)
 }
 
 // A tracedRequest counts a request to a server's own HTTP API. It is the request's ResponseWriter.

@@ -17,6 +17,5 @@ func (h operatorHandler) verifyReport(_ http.ResponseWriter, r *http.Request) (a
 
 // verify compares the servers' states now. A difference is a result, not an error.
 func (h operatorHandler) verify(_ http.ResponseWriter, r *http.Request) (any, error) {
-	report, err := call(h.Server, r, verify.RunMethod, &struct{}{})
-	return report, err
+	return call(h.Server, r, verify.RunMethod, &struct{}{})
 }

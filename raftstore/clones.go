@@ -84,7 +84,7 @@ func (g *cloneGuard) confirmed(id raft.ServerID, address string, term uint64) bo
 	return g.electionOf(term).confirmed[g.moveOf(id, address)]
 }
 
-// confirm checks the address history in a response. A legacy server has none and is trusted.
+// confirm checks the address history in a response. A response without one is trusted.
 func (g *cloneGuard) confirm(id raft.ServerID, address string, term uint64, response raft.RPCHeader) bool {
 	if history, ok := parseExtension(response.Addr); ok && !g.matches(id, append(history, address)...) {
 		return false

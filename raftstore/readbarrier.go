@@ -26,7 +26,7 @@ type ReadIndex struct {
 	Consistent bool   // verify the leadership with a quorum instead of relying on the lease
 	Sender     string `msg:"Asker"` // ID of the requesting server; "" for a local read
 	Term       uint64 // the sender's term, read after its waiting reads arrived
-	Address    string // the sender's advertised address, to detect a clone; "" from a legacy server
+	Address    string // the sender's advertised address, to detect a clone
 }
 
 // A ReadPoint is the response of ReadIndexMethod. The state at Index includes every write that was acknowledged, and everything

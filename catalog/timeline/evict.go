@@ -20,7 +20,8 @@ func (w *writer) limitBytes() {
 }
 
 // nextToEvict chooses an event of the largest group: the oldest of its longest series, or else its oldest. If that is a current event,
-// the group's past events go first, and then those of dispensable groups. In old logs, before the finalization for evictionRelease, no event is marked as current.
+// the group's past events go first, and then those of dispensable groups.
+// In old logs, before the finalization for evictionRelease, no event is marked as current.
 func (w *writer) nextToEvict() *record {
 	largest := groups.Last(w.tx, bySize)
 	if longest := longSeriesTable.LastOf(w.tx, bySize, largest.Key); longest != nil {

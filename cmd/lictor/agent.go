@@ -73,10 +73,7 @@ func runAgent(c *cli.Console, flags []config.FlagValue, load func() (*config.Loa
 		c.Warnf("Warning: failed to read the state from before the restart: %v\n", err)
 	}
 	checkRestart := func(ctx context.Context, loaded *config.Loaded, h *agent.Handoff) error {
-		if err := binary.Check(ctx, flags, loaded, h); err != nil {
-			return err
-		}
-		return nil
+		return binary.Check(ctx, flags, loaded, h)
 	}
 	a, err := agent.New(agent.Config{Load: load, Output: c.Out, ResultCacheBytes: container.ResultCacheBytes(), CheckRestart: checkRestart, Handoff: handoff,
 		Signals: c.Signals, SpareMemory: container.SpareMemory(),

@@ -47,8 +47,7 @@ var (
 	RollbackMethod = rpc.Method[Rollback, bool]{Name: "KVHistory.Rollback", Class: rpc.ClassOperator, Feature: "KV history"}
 )
 
-// A Service serves the package's methods and queries. While history is off, only Enable and Upgrade write to the log,
-// which older servers may be reading.
+// A Service serves the package's methods and queries. While history is off, only Enable and Upgrade write to the log.
 type Service struct {
 	Log    state.Log
 	Logger *slog.Logger

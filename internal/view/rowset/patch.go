@@ -52,7 +52,7 @@ func (w *patchWriter) edit(keys Range) {
 	w.block = msgp.AppendString(msgp.AppendString(w.block, keys.From), keys.To)
 }
 
-// change writes one changed row, as a field diff if that is allowed and smaller.
+// change writes one changed row, as a field diff if that is smaller.
 func (w *patchWriter) change(c Change) {
 	if c.New == nil {
 		w.edit(Exact(c.Key()))

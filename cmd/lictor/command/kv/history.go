@@ -45,7 +45,7 @@ func readHistory(ctx context.Context, cl *apiclient.Client, key string) (*histor
 		return nil, historyError("reading KV history", err)
 	}
 	h := new(history.Key)
-	if json.Unmarshal(body, h) != nil { // an older agent ignores ?history and returns a list of entries
+	if json.Unmarshal(body, h) != nil { // a Consul agent ignores ?history and returns a list of entries
 		return nil, cli.Failf(historyUnsupported)
 	}
 	if len(h.Revisions) > 0 {

@@ -9,7 +9,6 @@ import (
 	"flag"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -213,7 +212,7 @@ func (r *restorer) apply(ctx context.Context, changes []history.Change) (conflic
 		q.Set("note", r.note)
 	}
 	for done := 0; done < len(changes); {
-		batch := slices.Clone(nextBatch(changes[done:]))
+		batch := nextBatch(changes[done:])
 		body, err := json.Marshal(history.Restore{Changes: batch})
 		if err != nil {
 			return nil, err
