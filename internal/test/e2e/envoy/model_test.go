@@ -9,9 +9,11 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
+	"lictor/internal/mesh/configentry"
 	"lictor/internal/test/kit/intentionmodel"
 	"lictor/internal/test/kit/proccluster"
 )
@@ -38,6 +40,9 @@ func TestProxiesFollowModel(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			policy := intentionmodel.RandomStorablePolicy(r)
 			policy.DefaultAllow = s.defaultPolicy == "allow"
+			if seed%5 == 0 {
+				putAllowListsAboveDeny(&policy)
+			}
 			api.enforce(policy, fmt.Sprint("marker-", seed))
 			for range 100 {
 				request := intentionmodel.RandomRequest(r)
@@ -49,6 +54,17 @@ func TestProxiesFollowModel(t *testing.T) {
 			}
 		}
 	})
+}
+
+// putAllowListsAboveDeny stages what few random policies have.
+func putAllowListsAboveDeny(policy *intentionmodel.Policy) {
+	policy.Intentions = slices.DeleteFunc(policy.Intentions, func(i *configentry.Intention) bool { return i.DestinationName == "*" })
+	for _, i := range policy.Intentions {
+		for _, permission := range i.Permissions {
+			permission.Action = configentry.Allow
+		}
+	}
+	policy.Intentions = append(policy.Intentions, &configentry.Intention{SourceName: "*", DestinationName: "*", Action: configentry.Deny})
 }
 
 // startPathEcho starts an application that responds with the target of each request, and returns its port.
