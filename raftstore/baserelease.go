@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hashicorp/raft"
+
 	"lictor/internal/foundation/release"
 )
 
@@ -22,7 +24,7 @@ func (s *UpgradeService) FinalizePrevious(ctx context.Context) error {
 	}
 	isNewCluster := ClusterID(tx) == ""
 	if !isNewCluster {
-		if err := s.checkQuorumAppliesBase(); err != nil {
+		if err := s.checkQuorumAppliesBase(ctx); err != nil {
 			return err
 		}
 	}
@@ -35,19 +37,27 @@ func (s *UpgradeService) FinalizePrevious(ctx context.Context) error {
 	return nil
 }
 
-func (s *UpgradeService) checkQuorumAppliesBase() error {
+// checkQuorumAppliesBase takes each voter's release from gossip. A response shows it too, because an older server has another RPC
+// version. So the cluster gets a leader even if its servers have not found each other in gossip.
+func (s *UpgradeService) checkQuorumAppliesBase(ctx context.Context) error {
+	peers, _, err := s.Gate.Node.Servers()
+	if err != nil {
+		return err
+	}
 	members := s.Gate.Node.store.Membership()
 	var lacking []string
-	for _, voter := range members.Voters {
-		id := string(voter)
-		if id != s.Gate.Node.ID && !release.AtLeast(s.Gate.ReleaseOf(id), BaseRelease) {
-			lacking = append(lacking, id)
+	for _, p := range peers {
+		if p.Leader || !members.IsVoter(raft.ServerID(p.ID)) || release.AtLeast(s.Gate.ReleaseOf(p.ID), BaseRelease) {
+			continue
+		}
+		if s.probe(ctx, p.ID, p.Address) != nil {
+			lacking = append(lacking, p.ID)
 		}
 	}
 	if len(members.Voters)-len(lacking) >= members.Quorum() {
 		return nil
 	}
 	releases := s.Gate.Releases
-	return fmt.Errorf("the voters %s run a release that is too old, or are not in gossip: upgrade to %s first, or restart all servers with %s",
+	return fmt.Errorf("the voters %s run a release that is too old, or do not respond: upgrade to %s first, or restart all servers with %s",
 		strings.Join(lacking, ", "), releases.Previous, releases.Current)
 }

@@ -175,12 +175,16 @@ func (s *UpgradeService) checkRunning(ctx context.Context, server ServerRelease)
 	if server.Leader {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, finalizeProbeTimeout)
-	defer cancel()
-	if err := s.Probe(ctx, rpc.Target{ID: server.ID, Address: server.Address}); err != nil {
+	if err := s.probe(ctx, server.ID, server.Address); err != nil {
 		return fmt.Errorf("server %s does not respond (%w)", name, err)
 	}
 	return nil
+}
+
+func (s *UpgradeService) probe(ctx context.Context, id, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, finalizeProbeTimeout)
+	defer cancel()
+	return s.Probe(ctx, rpc.Target{ID: id, Address: address})
 }
 
 func (s *UpgradeService) status() (UpgradeStatus, error) {

@@ -93,7 +93,7 @@ func (u *upgradeTest) members() (all []Member) {
 }
 
 func (u *upgradeTest) probe(_ context.Context, t rpc.Target) error {
-	if t.ID == u.killed {
+	if t.ID == u.killed || u.release[t.ID] == "0.6.0" {
 		return errors.New("connection refused")
 	}
 	return nil
@@ -133,11 +133,12 @@ func TestFirstLeaderFinalizesOnlyWithAQuorumThatCanApplyIt(t *testing.T) {
 		followers := u.followers()
 		u.release[followers[0]] = "0.6.0"
 		delete(u.release, followers[1])
+		u.killed = followers[1]
 		u.expectError(u.FinalizePrevious(u.t.Context()), "the voters "+followers[0]+", "+followers[1]+" run a release that is too old")
 		u.expectStatus("finalized=false oldest=0.9.0 used=[]")
 		u.expectRequiredReleases()
 
-		u.release[followers[1]] = previousRelease
+		u.killed = "" // it responds, although gossip does not know it
 		u.expectError(u.FinalizePrevious(u.t.Context()), "")
 		u.expectStatus("finalized=true oldest=0.9.0 used=[]")
 		u.expectRequiredReleases("v0.7.0")
