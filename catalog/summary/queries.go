@@ -30,7 +30,7 @@ var (
 type NodesRequest struct {
 	Node   string
 	Filter string // applied to each Node
-	Peer   string `msg:"Peer,omitempty"` // only nodes imported from this peer; see catalog.PeerQuery
+	Peer   string `msg:"Peer,omitempty"` // only nodes imported from this peer
 }
 
 // A Node is a catalog node with its services and checks.

@@ -17,7 +17,7 @@ import (
 	"lictor/kv/revision"
 )
 
-const historyUnsupported = "Error! The agent does not support KV history: upgrade it, or use -http-addr to reach a newer agent"
+const historyUnsupported = "Error! The agent does not support KV history: use -http-addr to reach a Lictor agent"
 
 // historyError wraps the error of a request to which only an agent without KV history responds 404.
 func historyError(action string, err error) error {
