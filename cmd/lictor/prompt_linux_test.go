@@ -175,6 +175,27 @@ func TestJobPromptsOnTheTerminal(t *testing.T) {
 	}
 }
 
+// In a process group of its own, none of these jobs would get the terminal.
+func TestPassedTerminalIsReadable(t *testing.T) {
+	addr, _ := startAgent(t)
+	for name, script := range map[string]string{
+		"command substitution": "(trap '' TTIN TTOU; lictor lock -pass-stdin a sh ask)", // an interactive bash ignores these in $(...)
+		"nested lock":          "lictor lock -pass-stdin b lictor lock -pass-stdin c sh ask",
+		"wrapper":              "lictor lock -pass-stdin -shell=false d sh -c 'trap : TTIN; sh ask; :'", // as timeout --foreground and runuser
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startShell(t, addr, "echo 'echo Name:; read name; echo hello $name' > ask; "+script)
+			s.see("Name:")
+			s.press("web\n")
+			s.see("hello web")
+			s.see("code 0")
+			s.press("bye\n")
+			s.see("shell got bye")
+		})
+	}
+}
+
 // destroyHolder destroys the only session.
 func destroyHolder(s *shellSession, cl *api.Client) {
 	sessions, _, err := cl.Session().List(nil)

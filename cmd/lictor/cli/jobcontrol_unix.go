@@ -30,18 +30,16 @@ type terminalJob struct {
 	stops chan os.Signal // takes the signals that would stop this process; nobody reads it
 }
 
-// canLendTerminal is false if this process's group is outside its PID namespace, because it could not get the terminal back.
-func canLendTerminal() bool { return syscall.Getpgrp() != 0 }
-
-// mustShareGroup reports whether a child must stay in this process's group to read its input.
+// mustShareGroup reports whether a child must stay in this process's group to read its input. Lending the terminal is not enough:
+// that needs the child to stop, and wrappers such as runuser, or commands in a shell's $(...), do not.
 func mustShareGroup(stdin io.Reader) bool {
 	file, ok := stdin.(*os.File)
-	return ok && !canLendTerminal() && term.IsTerminal(int(file.Fd()))
+	return ok && term.IsTerminal(int(file.Fd()))
 }
 
 // waitOnTerminal waits for the child, and lends it the controlling terminal, if any, when it needs it.
 func (ch *Child) waitOnTerminal(c *Console) error {
-	if ch.group.Foreground || !canLendTerminal() {
+	if ch.group.Foreground || syscall.Getpgrp() == 0 { // a group outside this PID namespace could not get the terminal back
 		return ch.group.Wait()
 	}
 	tty, err := syscall.Open("/dev/tty", syscall.O_RDWR|syscall.O_CLOEXEC|syscall.O_NONBLOCK, 0)
