@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/subtle"
+	"strings"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
@@ -163,13 +164,13 @@ func (g *Guarded) authorizeCheck(ctx context.Context, token, id string) error {
 }
 
 // authorizeNewCheck authorizes the replacement of any check with the same ID. Two kinds of checks also need the servers' consent,
-// because anybody can own a registration: a script runs on this host, and the agent token syncs node maintenance.
+// because anybody can own a registration: a script runs on this host, and the agent token can change the node's own checks.
 func (g *Guarded) authorizeNewCheck(ctx context.Context, token string, d *catalog.CheckDefinition, service string) error {
 	if err := g.authorizeCheck(ctx, token, d.Identity()); err != nil {
 		return err
 	}
 	switch {
-	case d.Identity() == catalog.NodeMaintenanceID:
+	case strings.EqualFold(d.Identity(), catalog.NodeMaintenanceID), strings.EqualFold(d.Identity(), catalog.SerfHealth):
 		return g.askServers(ctx, token, "")
 	case len(d.ScriptArgs) > 0:
 		return g.askServers(ctx, token, service)

@@ -157,6 +157,41 @@ func TestOmittingClientAcceptsTokensThatTheServersAllow(t *testing.T) {
 	})
 }
 
+// The catalog ignores the letter case of IDs, and the agent does not.
+func TestNamesakeDoesNotChangeAnotherRegistration(t *testing.T) {
+	runOmittingClient(t, func(c *Cluster, client *Node) {
+		client.registerCart()
+		stranger := c.Node("s1").serviceToken("stranger")
+		const namesake = `{"Name": "stranger", "ID": "CART", "Check": {"TTL": "1h"}}`
+		for _, token := range []string{"", stranger} {
+			for _, w := range []agentWrite{
+				{path: "service/register", body: namesake},
+				{path: "check/fail/service:CART"},
+				{path: "service/maintenance/CART?enable=true"},
+				{path: "service/deregister/CART"},
+				{path: "service/register", body: `{"Name": "stranger", "Check": {"CheckID": "SERVICE:CART", "TTL": "1h"}}`},
+				{path: "check/deregister/SERVICE:CART"},
+				{path: "service/deregister/stranger"},
+			} {
+				client.wantAgentWrite(http.StatusOK, token, w.path, w.body)
+				c.Sleep(time.Second)
+				if health := c.Node("s1").manage("GET", "/v1/health/service/cart?passing", ""); !strings.Contains(health, `"service:cart"`) {
+					c.Errorf("after %s %s, the passing instances are %s", w.path, w.body, health)
+				}
+			}
+		}
+	})
+}
+
+func TestOmittingClientProtectsTheChecksOfItsNode(t *testing.T) {
+	runOmittingClient(t, func(c *Cluster, client *Node) {
+		client.registerCart()
+		for _, id := range []string{"serfHealth", "SERFHEALTH", "_NODE_MAINTENANCE"} {
+			client.wantAgentWrite(http.StatusForbidden, "", "service/register", `{"Name": "other", "Check": {"CheckID": "`+id+`", "TTL": "1h"}}`)
+		}
+	})
+}
+
 func TestOmittingClientDuringAnOutage(t *testing.T) {
 	runOmittingClient(t, func(c *Cluster, client *Node) {
 		owner := client.registerCart()
