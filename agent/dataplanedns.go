@@ -11,8 +11,6 @@ func (a *Agent) dnsTenants() (t dnsserver.Tenants) {
 	t.Allow = func(source string) bool {
 		return a.http.AdmitCall(false, pbdns.DNSService_Query_FullMethodName, source) == nil
 	}
-	if a.Cfg.ACL.Enabled {
-		t.Resolve = a.acls.resolve
-	}
+	t.Resolve, t.Enforced = a.acls.resolve, a.acls.enabled
 	return t
 }

@@ -17,8 +17,18 @@ const maxTenantToken = 256
 type Tenants struct {
 	// Resolve returns the permissions of a client's token. It is nil if ACLs are disabled.
 	Resolve func(ctx context.Context, token string) (acl.Authorizer, error)
+	// Enforced, if set, reports whether ACLs are enabled for now. While they are not, Resolve is ignored.
+	Enforced func() bool
 	// Allow counts a query from an IP address against the rate limits. Nil allows all.
 	Allow func(source string) bool
+}
+
+// resolver returns Resolve, or nil while ACLs are disabled.
+func (t Tenants) resolver() func(context.Context, string) (acl.Authorizer, error) {
+	if t.Enforced != nil && !t.Enforced() {
+		return nil
+	}
+	return t.Resolve
 }
 
 // A Tenant is a client with its own ACL token, such as a pod with consul-dataplane.
@@ -34,7 +44,7 @@ func (s *Server) ExchangeAs(ctx context.Context, packet []byte, t Tenant) []byte
 	if !isQuery(packet) {
 		return nil
 	}
-	if s.Tenants.Resolve == nil {
+	if s.Tenants.resolver() == nil {
 		t.Token = ""
 	}
 	ctx = withClient(ctx, t.From)
@@ -68,8 +78,9 @@ func (s *Server) respondToTenant(ctx context.Context, packet []byte, c *caller) 
 	default:
 		return rejection(packet, dns.RcodeRefused)
 	}
-	c.authorizer = authorizerOf(ctx, s.Tenants.Resolve, c.token)
-	if s.Tenants.Resolve != nil && (c.authorizer == nil || c.authorizer.Accessor() == "") {
+	resolve := s.Tenants.resolver()
+	c.authorizer = authorizerOf(ctx, resolve, c.token)
+	if resolve != nil && (c.authorizer == nil || c.authorizer.Accessor() == "") {
 		c.settings = restricted
 	}
 	if out := s.respondTo(ctx, packet, c); out != nil {

@@ -62,7 +62,10 @@ func TestTenantRecursesOnlyWithRealToken(t *testing.T) {
 		}
 	}
 	check("", 1) // without ACLs
-	s.Tenants.Resolve = resolvePods
+	enforced := false
+	s.Tenants.Resolve, s.Tenants.Enforced = resolvePods, func() bool { return enforced }
+	check("unknown", 1) // until another server denies by default
+	enforced = true
 	for range 2 {
 		check("pod", 1)
 		check("", 0)
