@@ -11,9 +11,13 @@ import (
 
 // followCA makes Envoy read the CA file again when that is replaced. Otherwise Envoy could not reconnect after a rotation of the agents'
 // CA, and would keep serving with its last intentions. Envoy watches only the files that a secret names.
-func (x *xdsServer) followCA() error {
-	path := x.watchableCAFile()
+func (x *xdsServer) followCA(warnf func(format string, args ...any)) error {
+	path := x.readableCAFile()
 	if path == "" {
+		return nil
+	}
+	if err := checkWatchable(filepath.Dir(path)); err != nil {
+		warnf("Warning: Envoy cannot watch %s, so restart it when that file changes: %v\n", path, err)
 		return nil
 	}
 	secret, err := json.Marshal(object{"resources": []object{{
@@ -30,8 +34,8 @@ func (x *xdsServer) followCA() error {
 	return nil
 }
 
-// watchableCAFile returns the absolute path of the CA file, or "" if Envoy could not read it or watch its directory.
-func (x *xdsServer) watchableCAFile() string {
+// readableCAFile returns the absolute path of the CA file, or "" if Envoy could not read it.
+func (x *xdsServer) readableCAFile() string {
 	if x.caFile == "" || runtime.GOOS != "linux" {
 		return ""
 	}
@@ -42,11 +46,6 @@ func (x *xdsServer) watchableCAFile() string {
 	if text, err := os.ReadFile(path); err != nil || string(certificatesIn(text)) != x.caPEM { // such as with a byte order mark
 		return ""
 	}
-	directory, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return ""
-	}
-	directory.Close()
 	return path
 }
 
