@@ -1,6 +1,7 @@
 package autoconfig
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -62,7 +63,8 @@ func (c *copyingCA) sign(text string) (*response, error) {
 
 func testClient(dir string) *Client {
 	return NewClient(ClientConfig{NodeName: "n1", Datacenter: "dc1", Domain: "consul.", DataDir: dir, Keyring: &atrest.Keyring{},
-		Log: slog.New(slog.DiscardHandler), AgentToken: func() string { return "agent" }, Timeout: time.Minute})
+		Log: slog.New(slog.DiscardHandler), AgentToken: func() string { return "agent" }, Timeout: time.Minute,
+		Discover: func(_ context.Context, addresses []string) ([]string, error) { return addresses, nil }})
 }
 
 func TestNameConstraints(t *testing.T) {

@@ -27,7 +27,7 @@ type AutoConfig struct {
 	Enabled       bool              `config:"enabled"`          // request configuration from the servers
 	IntroToken    string            `config:"intro_token"`      // JWT that authorizes the request; the CONSUL_INTRO_TOKEN environment variable takes precedence
 	IntroFile     string            `config:"intro_token_file"` // file containing the JWT, read if no other source sets it
-	Servers       []string          `config:"server_addresses"` // servers to request configuration from
+	Servers       []string          `config:"server_addresses"` // addresses or cloud auto-join queries of the servers to request configuration from
 	DNSSANs       []string          `config:"dns_sans"`         // additional DNS SANs for the certificate
 	IPSANs        []string          `config:"ip_sans"`          // additional IP SANs for the certificate
 	Authorization AutoAuthorization `config:"authorization"`
@@ -103,6 +103,7 @@ func (c *AutoConfig) check(r *report) {
 	if c.IntroToken == "" && c.IntroFile == "" && os.Getenv(IntroTokenEnv) == "" {
 		r.reject("auto_config.enabled", "needs intro_token, intro_token_file or the environment variable %s", IntroTokenEnv)
 	}
+	c.Servers = joinAddresses(r, "auto_config.server_addresses", c.Servers)
 	if len(c.Servers) == 0 {
 		r.reject("auto_config.server_addresses", "must list at least one server")
 	}
