@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestReaches(t *testing.T) {
@@ -29,5 +30,18 @@ func TestReaches(t *testing.T) {
 		if got := reaches(netip.MustParseAddr(c.source), targets); got != c.want {
 			t.Errorf("%s to %s: got %t", c.source, c.targets, got)
 		}
+	}
+}
+
+func TestUDPPrefersIPv4(t *testing.T) {
+	resolved := &hostLookup{done: make(chan struct{}), earlier: []netip.Addr{netip.IPv6Loopback(), netip.MustParseAddr("127.0.0.1")}, earlierAt: time.Now()}
+	d := &Dialer{hosts: hostCache{latest: map[string]*hostLookup{"collector": resolved}}}
+	conn, err := d.DialContext(t.Context(), "udp", "collector:8125")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if got := conn.RemoteAddr().String(); got != "127.0.0.1:8125" {
+		t.Errorf("connected to %s", got)
 	}
 }
