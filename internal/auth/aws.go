@@ -21,14 +21,24 @@ type awsVerifier struct {
 	checker *awsiam.Checker
 }
 
-// NewAWS returns the verifier of an aws-iam auth method.
+// CheckAWS validates a new configuration of an aws-iam auth method, including each of its principals.
+func CheckAWS(text []byte) error {
+	var config awsiam.Config
+	if err := DecodeConfig(text, &config); err != nil {
+		return err
+	}
+	_, err := awsiam.New(config)
+	return err
+}
+
+// NewAWS returns the verifier of an aws-iam auth method. It ignores the principals that can match nobody.
 func NewAWS(text []byte) (Verifier, error) {
 	v := &awsVerifier{}
 	if err := DecodeConfig(text, &v.config); err != nil {
 		return nil, err
 	}
 	var err error
-	if v.checker, err = awsiam.New(v.config); err != nil {
+	if v.checker, err = awsiam.New(v.config.WithUsablePrincipals()); err != nil {
 		return nil, err
 	}
 	return v, nil

@@ -94,6 +94,11 @@ func (s *Service) checkMethod(tx *state.Tx, m *AuthMethod) error {
 	if err := checkConfigText(m.Config); err != nil {
 		return errInvalidMethod(err)
 	}
+	if m.Type == "aws-iam" {
+		if err := auth.CheckAWS(m.Config); err != nil {
+			return errInvalidMethod(err)
+		}
+	}
 	m.assignLoginKey(old)
 	_, err := s.newVerifier(m)
 	return err

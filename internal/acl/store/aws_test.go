@@ -76,3 +76,30 @@ func TestLoginReportsBrokenProvider(t *testing.T) {
 		}
 	}
 }
+
+// A snapshot from Consul can hold principals that match nobody.
+func TestUnusablePrincipalsOfAStoredMethodAreIgnored(t *testing.T) {
+	const prefix = "arn:aws:iam::123456789012:"
+	a, h := fakeaws.Start(t), newFixture(t)
+	a.Principals["AKIAWEB"] = &fakeaws.Principal{Secret: "s", ARN: prefix + "user/web", UserID: "AIDAWEB"}
+	a.Principals["AKIADB"] = &fakeaws.Principal{Secret: "s", ARN: prefix + "user/db", UserID: "AIDADB"}
+	principals := []string{prefix + "user/web", prefix + "role/service-role/batch", prefix + "root", prefix + "user/*"}
+	change := methodChange("aws", "aws-iam", map[string]any{"BoundIAMPrincipalARNs": principals, "STSEndpoint": a.URL})
+	if _, err := h.SetAuthMethod(t.Context(), h.root, change); err == nil || !strings.Contains(err.Error(), "BoundIAMPrincipalARNs[1]") {
+		t.Errorf("a write returns %v", err)
+	}
+	if _, err := apply[*AuthMethod](t.Context(), h.Service, &SetAuthMethod{change.Method}); err != nil {
+		t.Fatal(err)
+	}
+	h.rule("aws", "", "service", "${entity_name}")
+	for key, want := range map[string]bool{"AKIAWEB": true, "AKIADB": false} {
+		signer := awsiam.Signer{Keys: awsiam.Keys{ID: key, Secret: "s"}, STSEndpoint: a.URL}
+		bearer, err := signer.BearerToken(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := h.Login(t.Context(), acl.DenyAll(), &Login{AuthMethod: "aws", BearerToken: bearer}); (err == nil) != want {
+			t.Errorf("%s: got error %v", key, err)
+		}
+	}
+}
