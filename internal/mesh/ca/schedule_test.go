@@ -161,3 +161,16 @@ func TestRenewWithin(t *testing.T) {
 		}
 	})
 }
+
+func TestScheduleRetriesWhenTheKeptCertificateEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &holder{}
+		h.request()
+		end := h.notAfter
+		h.signer = 3 * time.Minute
+		h.run(time.Until(end)+time.Second, func() {})
+		if h.accepted != 2 || !h.requests[len(h.requests)-1].Equal(end) {
+			t.Errorf("accepted %d certificates, with the last request at %s and the end at %s", h.accepted, h.requests[len(h.requests)-1], end)
+		}
+	})
+}
