@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"lictor/internal/foundation/problem"
 )
 
 const (
@@ -42,8 +44,9 @@ func (l *logLimiter) run() {
 	for {
 		err := l.enforce()
 		l.failing.Store(err != nil)
+		n.Problems.Report(problem.RaftCompactionFailed, "", err)
 		if err != nil && n.ctx.Err() == nil {
-			n.Log.Error("failed to compact the Raft log to its size limit", "retry", logRetryInterval, "error", err)
+			problem.RaftCompactionFailed.LogError(n.Log, "failed to compact the Raft log to its size limit", "retry", logRetryInterval, "error", err)
 			if !n.sleep(logRetryInterval) {
 				return
 			}

@@ -2,12 +2,14 @@ package raftstore
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"lictor/internal/foundation/problem"
 	"lictor/kv"
 )
 
@@ -24,6 +26,8 @@ func newSmallDiskTest(t *testing.T, backend string, explicit ExplicitRetention, 
 	c.cluster = newCluster(t, onDisk(t.TempDir(), func(conf *Config) {
 		conf.Backend, conf.AtRest, conf.Explicit = backend, ring, c.explicit
 		conf.SegmentSize, conf.TrailingLogs, conf.SnapshotInterval = 4<<20, 10_240, time.Hour
+		conf.Problems = problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
+		t.Cleanup(conf.Problems.Stop)
 		conf.freeSpace = func() (int64, bool) { return c.free.Load(), true }
 	}), ids...)
 	return c
@@ -103,8 +107,15 @@ func TestFullServersRecoverOnceASnapshotFits(t *testing.T) {
 				}
 				time.Sleep(2 * logRetryInterval)
 				c.requireCompacted(false)
+				problems := c.awaitLeader().Problems
+				if got := problems.LastError(problem.RaftCompactionFailed); !strings.Contains(got, "space") {
+					t.Errorf("the problem of the full disk is %q", got)
+				}
 				c.free.Store(2 << 20)
 				time.Sleep(2 * logRetryInterval)
+				if got := problems.LastError(problem.RaftCompactionFailed); got != "" {
+					t.Errorf("the problem lasts: %s", got)
+				}
 				c.requireCompacted(true)
 				c.requireConverged()
 				if value(c.awaitLeader().Node, "key") != want {

@@ -132,3 +132,20 @@ func TestDelayedSyncIsReported(t *testing.T) {
 		c.wantNoProblems()
 	})
 }
+
+func TestSeparateClustersAreReportedWhileTheyLast(t *testing.T) {
+	Run(t, 0, 0, "", func(c *Cluster) {
+		first, second := c.newNode("s1", true, "bootstrap_expect = 1"), c.newNode("s2", true, "bootstrap_expect = 1")
+		for _, n := range c.all {
+			n.RetryJoin = []string{first.Addr, second.Addr}
+			n.Start()
+			c.Sleep(10 * time.Second)
+		}
+		c.Sleep(20 * time.Minute)
+		first.awaitRootCause(problem.JoinIncomplete, `server "s2" at `+second.Addr)
+		second.awaitRootCause(problem.JoinIncomplete, `server "s1" at `+first.Addr)
+		second.Kill()
+		c.Sleep(2 * time.Minute)
+		c.wantNoProblems()
+	})
+}

@@ -1,0 +1,42 @@
+package join
+
+import (
+	"context"
+	"time"
+
+	"lictor/internal/foundation/problem"
+	"lictor/internal/foundation/retry"
+)
+
+const (
+	splitSubject       = "a separate cluster"
+	splitCheckInterval = time.Minute
+)
+
+// watchSplit reports for as long as the addresses of the join at startup lead to another cluster. A server that has bootstrapped
+// alone meets its goal, so it makes no further attempt that could fail. watchSplit runs until ctx ends.
+func (l *Loop) watchSplit(ctx context.Context) {
+	goal, lan := l.cfg.Goal.(LANGoal)
+	if !lan || !l.cfg.Server {
+		return
+	}
+	var addresses []string
+	select {
+	case addresses = <-l.startupAddresses:
+	case <-ctx.Done():
+		return
+	}
+	for wasSplit := false; goal.isSingleServer(); {
+		err := l.cfg.Pool.FindForeignServer(ctx, addresses)
+		if !l.active(ctx) {
+			return
+		}
+		l.cfg.Problems.Report(problem.JoinIncomplete, splitSubject, err)
+		if err != nil && !wasSplit {
+			problem.JoinIncomplete.LogWarning(l.cfg.Log, "this server has bootstrapped alone, and cannot join the others", "by", l.cfg.Key, "error", err)
+		}
+		wasSplit = err != nil
+		retry.Wait(ctx, nil, splitCheckInterval)
+	}
+	l.cfg.Problems.Report(problem.JoinIncomplete, splitSubject, nil)
+}
