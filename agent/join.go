@@ -52,6 +52,7 @@ func (a *Agent) lanGoal() join.LANGoal {
 // startJoining enables retry_join, retry_join_wan and a client agent's search for its former cluster.
 func (a *Agent) startJoining() {
 	gp := a.pools
+	a.tasks.Go(a.endStartupWarnings)
 	if gp.wan != nil && a.enrolled == nil {
 		a.tasks.Go(a.advertiseSources)
 	}

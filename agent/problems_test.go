@@ -48,8 +48,10 @@ func TestProblemsNeedAgentRead(t *testing.T) {
 		secret := fmt.Sprintf("5b0c7a52-7a44-4b0e-9c1d-%012d", i)
 		s.put("/v1/acl/policy", fmt.Sprintf(`{"Name": "p%d", "Rules": %q}`, i, test.rules))
 		s.put("/v1/acl/token", fmt.Sprintf(`{"SecretID": %q, "Policies": [{"Name": "p%d"}]}`, secret, i))
-		if status, body := s.call("GET", "/v1/agent/problems?token="+secret, ""); status != test.want {
-			t.Errorf("with %s: got %d %s, want %d", test.rules, status, body, test.want)
+		for _, query := range []string{"?token=", "?log&token="} {
+			if status, body := s.call("GET", "/v1/agent/problems"+query+secret, ""); status != test.want {
+				t.Errorf("%s with %s: got %d %s, want %d", query, test.rules, status, body, test.want)
+			}
 		}
 	}
 }

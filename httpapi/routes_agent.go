@@ -4,6 +4,7 @@ import (
 	"lictor/catalog"
 	"lictor/gossip/userevent"
 	"lictor/httpapi/spec"
+	"lictor/internal/foundation/logging"
 	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/telemetry"
 )
@@ -168,7 +169,9 @@ func agentRoutes(s *Server) []route {
 		on("/v1/agent/problems", bind(get, h.problems, spec.Operation{
 			Summary:    "List what keeps failing on this agent, with the last error, root cause first.",
 			Permission: "`agent:read`.",
+			Params:     []spec.Param{spec.Flag("log", "Instead list the log's distinct warnings and errors of the last 15 minutes, up to 64, oldest first.")},
 			Response:   []problem.Problem{},
+			Variants:   []spec.Variant{{Status: 200, When: "With `log`", Body: []logging.Warning{}}},
 		})),
 		on("/v1/agent/at-rest", bind(get, h.atRest, spec.Operation{
 			Summary:    "Report which keys encrypt this agent's stored data.",

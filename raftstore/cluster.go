@@ -20,7 +20,9 @@ func (c *Config) raftConfig() *raft.Config {
 	setIfNonZero(&conf.LeaderLeaseTimeout, c.LeaseTimeout)
 	conf.BatchApplyCh = true
 	conf.MaxAppendEntries = applyQueueSize
-	conf.Logger = c.RaftLog
+	if c.RaftLog != nil {
+		conf.Logger = raftLogger{c.RaftLog}
+	}
 	conf.PreVoteDisabled = c.PreVoteDisabled
 	conf.NoLegacyTelemetry = true
 	conf.ShutdownOnRemove = false // a removed server can be added again

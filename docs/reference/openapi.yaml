@@ -1789,14 +1789,25 @@ paths:
 
         Permission: `agent:read`.
       operationId: getAgentProblems
+      parameters:
+        - allowEmptyValue: true
+          description: Instead list the log's distinct warnings and errors of the last 15 minutes, up to 64, oldest first.
+          in: query
+          name: log
+          schema:
+            enum: ["", "true"]
+            type: string
       responses:
         "200":
           content:
             application/json:
               schema:
-                items: {$ref: '#/components/schemas/Problem'}
-                type: array
-          description: Success.
+                anyOf:
+                  - items: {$ref: '#/components/schemas/Problem'}
+                    type: array
+                  - items: {$ref: '#/components/schemas/LoggingWarning'}
+                    type: array
+          description: 'Success. Other forms: With `log`.'
         default: {$ref: '#/components/responses/Error'}
       summary: List what keeps failing on this agent, with the last error, root cause first
       tags: [Agent]
@@ -9574,6 +9585,22 @@ components:
       properties:
         Region: {type: string}
         Zone: {type: string}
+      type: object
+    LoggingWarning:
+      properties:
+        Count:
+          description: occurrences without a pause of 15 minutes
+          format: int64
+          type: integer
+        Last: {description: of the last occurrence, format: date-time, type: string}
+        Level: {description: warn or error, type: string}
+        Problem: {description: the code in that line, type: string}
+        Startup:
+          description: it has not occurred since shortly after the agent found its cluster
+          type: boolean
+        Text:
+          description: the last such line, shortened and without its time and level
+          type: string
       type: object
     Member:
       properties:

@@ -64,7 +64,7 @@ type Logger struct {
 	json   bool
 	module string
 
-	// level is the configured level. minLevel is the minimum of level and all subscribers' levels.
+	// level is the configured level. minLevel is the minimum of level, warn and all subscribers' levels.
 	level    atomic.Int64
 	minLevel atomic.Int64
 
@@ -75,6 +75,8 @@ type Logger struct {
 	// subscribersMu serializes changes to the subscribers and levels. The slice is copied on write.
 	subscribersMu sync.Mutex
 	subscribers   atomic.Pointer[[]*Subscription]
+
+	recent recentWarnings
 }
 
 // New opens the outputs. It fails, leaving nothing open, if the level or facility is unknown or an output cannot be opened. The
@@ -174,7 +176,7 @@ func drain(outputs [outputCount]*output, deadline time.Time) error {
 
 // updateMinLevel recomputes minLevel. The caller must hold subscribersMu.
 func (l *Logger) updateMinLevel() {
-	lowest := l.level.Load()
+	lowest := min(l.level.Load(), int64(slog.LevelWarn)) // for Recent
 	for _, s := range *l.subscribers.Load() {
 		lowest = min(lowest, int64(s.level))
 	}
@@ -185,6 +187,10 @@ func (l *Logger) updateMinLevel() {
 // report of one of them.
 func (l *Logger) write(r *record, reporter *output) {
 	var cache [2]formatted
+	if r.level >= slog.LevelWarn {
+		f := cache[formatIndex(false)].encode(r, false)
+		l.recent.add(r, f.bytes[f.timeLen:])
+	}
 	if int64(r.level) >= l.level.Load() {
 		l.writeOutputs(r.level, cache[formatIndex(l.json)].encode(r, l.json), reporter)
 	}

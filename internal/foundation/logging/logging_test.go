@@ -144,7 +144,7 @@ TIME [WARN]  agent.server.raft: forced: peer=a
 		t.Errorf("name %s, level %s", raft.Name(), raft.GetLevel())
 	}
 	l.SetLevel(slog.LevelError)
-	if raft.GetLevel() != hclog.Error {
+	if raft.GetLevel() != hclog.Warn { // warnings stay enabled for Recent
 		t.Errorf("level after a change: %s", raft.GetLevel())
 	}
 	if args := raft.ImpliedArgs(); fmt.Sprint(args) != "[peer a]" {

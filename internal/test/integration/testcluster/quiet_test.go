@@ -126,6 +126,17 @@ func (w *quietWatch) expectQuiet(event string, run func()) {
 	}
 }
 
+// expectOnlyStartupWarnings requires that troubleshoot would print no line of a log.
+func (w *quietWatch) expectOnlyStartupWarnings() {
+	for _, n := range w.running() {
+		for _, warning := range n.recentWarnings(quietRecoveryToken) {
+			if !warning.Startup {
+				w.Errorf("%s logged after its start: %+v", n.Name, warning)
+			}
+		}
+	}
+}
+
 // isTrackerLine reports whether a line is about a problem, other than the line with which a loop logs each attempt anyway.
 func isTrackerLine(line string) bool {
 	return strings.Contains(line, "problem has ended") || slices.ContainsFunc(problem.Kinds(), func(k problem.Kind) bool {
@@ -216,6 +227,8 @@ func TestHealthyClusterStaysQuiet(t *testing.T) {
 							w.pass(4 * time.Second)
 						}
 					})
+					w.pass(2 * time.Minute)
+					w.expectOnlyStartupWarnings()
 					w.expectQuiet("TCP probes", func() { w.probePorts(c) })
 					w.expectQuiet("lost packets", func() {
 						c.Cut(c.Leader())
@@ -244,6 +257,7 @@ func TestHealthyFederationStaysQuiet(t *testing.T) {
 	Federate(t, 2, 3, 0, quietConfig+"\n"+quietSecureConfig+replication, func(f *Federation) {
 		watchQuiet(f, f.All, func(w *quietWatch) {
 			w.expectQuiet("the first start", func() {})
+			w.expectOnlyStartupWarnings()
 			w.restartAll("after kill -9", (*Node).Crash)
 		})
 	})
