@@ -103,7 +103,7 @@ func (e *expansion) rules(p *aclstore.Policy) {
 	e.line("Rules:")
 	e.indent(func() {
 		for rule := range strings.SplitSeq(strings.TrimSpace(p.Rules), "\n") {
-			e.line("%s", rule)
+			e.block(rule)
 		}
 	})
 	e.line("")

@@ -57,7 +57,7 @@ func (s *formatter) explanation(q *aclstore.ExplainRequest, e *aclstore.Explanat
 	switch {
 	case e.Needed != "":
 		s.line("A policy that would allow it:")
-		s.line("%s", e.Needed)
+		s.block(e.Needed)
 	case !e.Allowed:
 		s.line("Adding a policy cannot allow it, because deny takes precedence. Change that rule or remove the policy from the token.")
 	}

@@ -2,10 +2,11 @@ package acl
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
 
 	aclstore "lictor/internal/acl/store"
+
+	"lictor/cmd/lictor/cli"
 )
 
 // heading starts a list entry and indents its fields.
@@ -21,8 +22,11 @@ type formatter struct {
 	pad  string
 }
 
-func (s *formatter) line(format string, args ...any) {
-	s.text.WriteString(strings.TrimRight(s.pad+fmt.Sprintf(format, args...), " \t") + "\n")
+func (s *formatter) line(format string, args ...any) { s.block(cli.Textf(format, args...)) }
+
+// block prints a text that may have several lines, such as rules.
+func (s *formatter) block(text string) {
+	s.text.WriteString(cli.PrintableLines(strings.TrimRight(s.pad+text, " \t") + "\n"))
 }
 
 func (s *formatter) field(name string, value any) { s.line("%-18s%v", name+":", value) }
@@ -88,7 +92,7 @@ func (s *formatter) policy(p *aclstore.Policy) {
 	s.field("Datacenters", strings.Join(p.Datacenters, ", "))
 	s.metadata(p.Hash, p.CreateIndex, p.ModifyIndex)
 	s.line("Rules:")
-	s.line("%s", p.Rules)
+	s.block(p.Rules)
 }
 
 func (s *formatter) role(r *aclstore.Role) {
@@ -139,7 +143,7 @@ func (s *formatter) method(m *aclstore.AuthMethod) {
 		if json.Unmarshal(m.Config, &config) == nil {
 			if text, err := json.MarshalIndent(config, "", "  "); err == nil {
 				s.line("Config:")
-				s.line("%s", text)
+				s.block(string(text))
 			}
 		}
 	}

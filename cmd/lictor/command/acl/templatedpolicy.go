@@ -61,9 +61,9 @@ func NewTemplateRead(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			s.line("\t%s", usage)
 			if s.meta {
 				s.line("Schema:")
-				s.line("%s", t.Schema)
+				s.block(t.Schema)
 				s.line("Raw Template:")
-				s.line("%s", t.Template)
+				s.block(t.Template)
 			}
 		})
 	}

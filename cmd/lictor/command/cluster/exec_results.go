@@ -118,7 +118,7 @@ func (x *execution) output(job *jobResults, node, text string) {
 		if !complete {
 			break
 		}
-		x.console.Printf("    %s: %s\n", node, line)
+		x.console.Printf("    %s: %s\n", cli.Printable(node), line)
 		text = rest
 	}
 	job.partial[node] = text
@@ -126,7 +126,7 @@ func (x *execution) output(job *jobResults, node, text string) {
 
 func (x *execution) exit(job *jobResults, node, text string) {
 	if rest := job.partial[node]; rest != "" {
-		x.console.Printf("    %s: %s\n", node, rest)
+		x.console.Printf("    %s: %s\n", cli.Printable(node), rest)
 	}
 	delete(job.partial, node)
 	code, err := strconv.Atoi(text)
@@ -135,7 +135,7 @@ func (x *execution) exit(job *jobResults, node, text string) {
 	}
 	job.failed = job.failed || err != nil || code != 0
 	job.done[node] = true
-	x.console.Printf("==> %s: finished with exit code %s\n", node, text)
+	x.console.PrintTextf("==> %s: finished with exit code %s\n", node, text)
 }
 
 // finished reports whether every acknowledging node has finished or failed.

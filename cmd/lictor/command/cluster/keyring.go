@@ -151,14 +151,14 @@ func (o keyringOptions) print(c *cli.Console, pools []poolKeys) {
 		if o.listPrimary {
 			keys = p.PrimaryKeys
 		}
-		c.Printf("\n%s:\n", p.name())
+		c.PrintTextf("\n%s:\n", p.name())
 		var rows [][]string
 		for key, nodes := range keys {
 			rows = append(rows, []string{key, fmt.Sprintf("[%d/%d]", nodes, p.NumNodes)})
 		}
 		slices.SortFunc(rows, func(a, b []string) int { return cmp.Compare(a[0], b[0]) })
 		for _, row := range rows {
-			c.Printf("  %s %s\n", row[0], row[1])
+			c.PrintTextf("  %s %s\n", row[0], row[1])
 		}
 	}
 }

@@ -63,7 +63,7 @@ func printRemoval(c *cli.Console, node string, r enrollment.Removed) {
 		c.Printf("==> Removed %s and deleted its ACL tokens\n", node)
 	}
 	if r.Blocked {
-		c.Printf("==> The name is blocked until you run lictor cluster remove -free %s\n", node)
+		c.Printf("==> The name is blocked until you run lictor cluster remove -free %s\n", cli.ShellArgs(node))
 	} else {
 		c.Printf("==> The name %s is free\n", node)
 	}

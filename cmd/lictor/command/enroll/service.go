@@ -31,7 +31,7 @@ const (
 // start starts or reloads the service and waits for the agent. Without a service, it prints the agent's command line.
 func (h *host) start(ctx context.Context) error {
 	if h.noStart || !h.hasService() {
-		h.console.Printf("==> %s is configured as %s. Start it with: lictor agent -config-dir=%s\n", h.config.Node.Name, h.role(), h.configDir)
+		h.console.Printf("==> %s is configured as %s. Start it with: lictor agent -config-dir=%s\n", h.config.Node.Name, h.role(), cli.ShellWord(h.configDir))
 		return nil
 	}
 	err := allowDataDir(ctx, h.config.DataDir())

@@ -45,7 +45,7 @@ func explainPeerSources(c *cli.Console, all []*configentry.Intention) {
 	var lines strings.Builder
 	for _, i := range all {
 		if i.SourcePeer != "" {
-			fmt.Fprintf(&lines, "\n  peer %s: %s", i.SourcePeer, intentionSummary(i))
+			lines.WriteString(cli.Textf("\n  peer %s: %s", i.SourcePeer, intentionSummary(i)))
 		}
 	}
 	if lines.Len() > 0 {
@@ -292,7 +292,7 @@ func NewIntentionMatch(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		}
 		return report.Print(cli.NonNil(all), func() {
 			for _, i := range all {
-				c.Printf("%s\n", intentionSummary(i))
+				c.PrintTextf("%s\n", intentionSummary(i))
 			}
 			explainPeerSources(c, all)
 		})

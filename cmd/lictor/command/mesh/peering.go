@@ -110,13 +110,16 @@ func printPeering(c *cli.Console, p *peering.Peering) {
 	if len(p.Meta) > 0 {
 		c.Printf("Meta:\n")
 		for _, key := range slices.Sorted(maps.Keys(p.Meta)) {
-			c.Printf("    %s=%s\n", key, p.Meta[key])
+			c.PrintTextf("    %s=%s\n", key, p.Meta[key])
 		}
 	}
 	c.Printf("\n")
 	c.Columns([][]string{{"Peer ID:", p.PeerID}, {"Peer Server Name:", p.PeerServerName}, {"Peer CA Pems:", fmt.Sprint(len(p.PeerCAPems))}})
 	if len(p.PeerServerAddresses) > 0 {
-		c.Printf("Peer Server Addresses:\n    %s", strings.Join(p.PeerServerAddresses, "\n    "))
+		c.Printf("Peer Server Addresses:")
+	}
+	for _, address := range p.PeerServerAddresses {
+		c.PrintTextf("\n    %s", address)
 	}
 	status := &p.StreamStatus
 	c.Printf("\nImported Services: %d\nExported Services: %d\n\n", len(status.ImportedServices), len(status.ExportedServices))
@@ -135,7 +138,7 @@ func NewPeeringExported(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	return onePeering(c, fs, func(r *cli.Report, p *peering.Peering, _ json.RawMessage) error {
 		return r.Print(p.StreamStatus.ExportedServices, func() {
 			for _, service := range p.StreamStatus.ExportedServices {
-				c.Printf("%s\n", service)
+				c.PrintTextf("%s\n", service)
 			}
 		})
 	})

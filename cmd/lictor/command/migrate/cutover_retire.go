@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
 	"lictor/internal/foundation/retry"
 )
@@ -27,7 +28,8 @@ func retireOldServers(ctx context.Context, c *cutover) error {
 			if ctx.Err() != nil {
 				return err
 			}
-			c.console.Warnf("Warning: %s may stay failed on the clients. Run \"consul force-leave %s\" on one of them. %v\n", s.Name, s.Name, err)
+			c.console.Warnf("Warning: %s may stay failed on the clients. Run \"consul force-leave %s\" on one of them. %v\n",
+				cli.Printable(s.Name), cli.ShellArgs(s.Name), err)
 		}
 		body, err := json.Marshal(map[string]string{"Node": s.Name})
 		if err != nil {

@@ -175,7 +175,7 @@ func (s autopilotState) printZones(c *cli.Console) {
 	c.Printf("Redundancy Zones:\n")
 	for _, name := range slices.Sorted(maps.Keys(s.RedundancyZones)) {
 		z := s.RedundancyZones[name]
-		c.Printf("   %s\n", name)
+		c.PrintTextf("   %s\n", name)
 		cli.WriteColumns(c, [][]string{{"Servers:", strings.Join(z.Servers, ", ")}, {"Voters:", strings.Join(z.Voters, ", ")},
 			{"Failure Tolerance:", strconv.Itoa(z.FailureTolerance)}}, "      ")
 	}
@@ -214,12 +214,15 @@ func (s autopilotState) printSettings(c *cli.Console) {
 
 func printIDs(c *cli.Console, title string, ids []string) {
 	if len(ids) > 0 {
-		c.Printf("%s:\n   %s\n", title, strings.Join(ids, "\n   "))
+		c.Printf("%s:\n", title)
+	}
+	for _, id := range ids {
+		c.PrintTextf("   %s\n", id)
 	}
 }
 
 func (s autopilotServer) print(c *cli.Console) {
-	c.Printf("   %s\n", s.ID)
+	c.PrintTextf("   %s\n", s.ID)
 	rows := [][]string{
 		{"Name:", s.Name}, {"Address:", s.Address}, {"Version:", s.Version}, {"Status:", s.Status}, {"Node Type:", s.NodeType},
 		{"Node Status:", s.NodeStatus}, {"Healthy:", strconv.FormatBool(s.Healthy)}, {"Last Contact:", s.LastContact.String()},

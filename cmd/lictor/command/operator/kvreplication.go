@@ -66,7 +66,7 @@ func printReplication(c *cli.Console, prefixes []replicatedPrefix) {
 	c.Columns(table)
 	for _, r := range prefixes {
 		if r.State == stateFailing {
-			c.Printf("\n%s %q: %s\n", r.Datacenter, r.Source, r.LastError)
+			c.PrintTextf("\n%s %q: %s\n", r.Datacenter, r.Source, r.LastError)
 		}
 	}
 }

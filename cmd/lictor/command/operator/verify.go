@@ -85,11 +85,11 @@ func printVerifyReport(c *cli.Console, report *verifyReport) {
 	for _, s := range report.Servers {
 		switch {
 		case s.Stopped:
-			c.Printf("%s was told to stop. Its next start resyncs it from the leader.\n", s.Name)
+			c.PrintTextf("%s was told to stop. Its next start resyncs it from the leader.\n", s.Name)
 		case s.Status == statusDifferent:
-			c.Printf("%s keeps running: %s.\n", s.Name, s.Detail)
+			c.PrintTextf("%s keeps running: %s.\n", s.Name, s.Detail)
 		case s.Detail != "":
-			c.Printf("%s was not compared: %s.\n", s.Name, s.Detail)
+			c.PrintTextf("%s was not compared: %s.\n", s.Name, s.Detail)
 		}
 	}
 	if compared > 0 {
