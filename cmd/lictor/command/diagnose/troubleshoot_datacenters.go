@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -44,7 +45,7 @@ func (d *diagnosis) noteLostDatacenters(ctx context.Context) {
 			return slices.ContainsFunc(all[dc], func(m apiclient.Member) bool { return m.State() == state })
 		}
 		if has("failed") && !has("alive") {
-			d.note("datacenter %s has no live server: %s\n       %s", dc, formatMembers(all[dc]), wanAdvice)
+			d.advise(finding{fmt.Sprintf("datacenter %s has no live server: %s", dc, formatMembers(all[dc])), wanAdvice})
 		}
 	}
 }

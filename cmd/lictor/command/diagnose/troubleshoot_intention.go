@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
 	"lictor/internal/mesh/configentry"
 )
@@ -65,14 +66,14 @@ func (c *callerIntentions) agentDeniesWithoutACLs(ctx context.Context) bool {
 func (c *callerIntentions) decide(ctx context.Context, service, datacenter string) (v intentionVerdict, err error) {
 	match := c.match(ctx, service)
 	name := match.SourceName + " => " + match.DestinationName
-	read := "Read it with lictor config read -kind=service-intentions -name='" + match.DestinationName + "'"
+	read := "Read it with lictor config read -kind=service-intentions -name=" + cli.ShellWord(match.DestinationName)
 	if len(match.Permissions) > 0 { // the check endpoint would report a denial
 		v.condition = fmt.Sprintf("the intention %s depends on the request, and a request that it denies gets 403. %s", name, read)
 		return v, nil
 	}
 	var check struct{ Allowed bool }
 	err = c.client.Get(ctx, "/v1/connect/intentions/check", url.Values{"source": {c.caller}, "destination": {service}, "dc": {datacenter}}, &check)
-	allow := fmt.Sprintf("To allow the calls: lictor intention create -replace %s %s", c.caller, service)
+	allow := "To allow the calls: lictor intention create -replace " + cli.ShellArgs(c.caller, service)
 	switch {
 	case err != nil:
 	case check.Allowed && match.JWT != nil:

@@ -10,6 +10,8 @@ import (
 	"lictor/internal/foundation/problem"
 )
 
+const timeLayout = "2006-01-02 15:04:05 MST"
+
 // noteProblems reads what keeps failing on the agent, and prints the root causes that this run has not shown yet. It holds back
 // those whose error is among the expected ones, because a finding may follow.
 func (d *diagnosis) noteProblems(ctx context.Context, expected ...string) {
@@ -27,7 +29,7 @@ func (d *diagnosis) noteProblems(ctx context.Context, expected ...string) {
 			continue
 		}
 		d.notes = append(d.notes, p)
-		d.note("%s%s\n       %s", where, describeProblem(p), p.Advice)
+		d.advise(finding{where + describeProblem(p), p.Advice})
 	}
 }
 
@@ -57,10 +59,9 @@ func describeProblem(p problem.Problem) string {
 	if p.Subject != "" {
 		text += " (" + p.Subject + ")"
 	}
-	const layout = "2006-01-02 15:04:05 MST"
-	when := "once, at " + p.Last.Local().Format(layout)
+	when := "once, at " + p.Last.Local().Format(timeLayout)
 	if p.Count > 1 {
-		when = fmt.Sprintf("%d times in %s, last at %s", p.Count, p.Last.Sub(p.Since).Round(time.Second), p.Last.Local().Format(layout))
+		when = fmt.Sprintf("%d times in %s, last at %s", p.Count, p.Last.Sub(p.Since).Round(time.Second), p.Last.Local().Format(timeLayout))
 	}
 	return fmt.Sprintf("%s: %s [%s, %s]", text, p.Error, p.Code, when)
 }
