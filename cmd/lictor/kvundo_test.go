@@ -69,6 +69,18 @@ func TestKVRollbackIsExactOrSaysSo(t *testing.T) {
 	a.expect(1, "before the snapshot restore", "kv rollback -recurse -yes -to="+moment, "app/")
 }
 
+func TestKVImportMergesNoKeys(t *testing.T) {
+	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	for _, key := range []string{"app/\xfe", "app/\xff", "app/\uFFFD-valid", "app/plain"} {
+		a.expect(0, "Success", "kv put", key, "value")
+	}
+	exported := a.expect(0, "", "kv export app/")
+	a.expect(1, "were not imported", "kv import -prefix=copy", exported)
+	if got := a.expect(0, "", "kv get -recurse copy/"); got != "copy/app/plain:value\ncopy/app/\uFFFD-valid:value\n" {
+		t.Errorf("imported %q", got)
+	}
+}
+
 func TestKVDiffDoesNotTakeHiddenKeysForMissing(t *testing.T) {
 	a := newRealAgent(t, `server = true bootstrap = true
 		acl { enabled = true default_policy = "deny" tokens { initial_management = "root" agent = "root" default = "root" } }`).waitForLeader()
