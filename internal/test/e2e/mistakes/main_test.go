@@ -70,7 +70,7 @@ func (r row) run(s *site) {
 	if r.command != "" {
 		s.eventually("the command names the cause", func() error {
 			output = h.lictor(r.command)
-			return matches(r.prints, withoutOK(output))
+			return matches(r.prints, notesAndFindings(output))
 		})
 		s.t.Logf("$ lictor %s\n%s", r.command, output)
 	}
@@ -104,7 +104,7 @@ func (r row) checkRepaired(s *site, h *host, restarted bool) {
 	}
 	if r.command != "" && r.prints != "" {
 		s.eventually("the command no longer names the cause", func() error {
-			if output := withoutOK(h.lictor(r.command)); matches(r.prints, output) == nil {
+			if output := notesAndFindings(h.lictor(r.command)); matches(r.prints, output) == nil {
 				return fmt.Errorf("it prints:\n%s", output)
 			}
 			return nil
@@ -146,8 +146,9 @@ func matches(pattern, text string) error {
 	return nil
 }
 
-func withoutOK(output string) string {
-	return regexp.MustCompile(`(?m)^ok .*\n`).ReplaceAllString(output, "")
+// notesAndFindings omits the successful steps and the lines of the log, which stay after a repair.
+func notesAndFindings(output string) string {
+	return regexp.MustCompile(`(?m)^(ok|log) .*\n`).ReplaceAllString(output, "")
 }
 
 // eventually waits for a condition. It polls slowly, because many rows wait at once.
