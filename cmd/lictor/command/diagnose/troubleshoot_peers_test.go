@@ -37,7 +37,7 @@ ok     the sidecars dial the mesh gateways of peer "east" at ["192.0.2.1:8443"]`
 		"terminated":         {direct, east("TERMINATED", ""), "", "", "has deleted the peering"},
 		"failing":            {direct, east("FAILING", both), healthy, "", "The leader's log has the cause\n" + works},
 		"off here":           {failover, east("ACTIVE", ""), "", "", "off in this cluster; " + peering.MeshHint},
-		"off there":          {direct, east("ACTIVE", `,"Mesh":true`), "", "", "mesh traffic is off in the peer" + peering.MeshHint},
+		"off there":          {direct, east("ACTIVE", `,"Mesh":true`), "", "", "mesh traffic is off in the peer; " + peering.MeshHint},
 		"not exported":       {direct, east("ACTIVE", both), "", "", "does not export it"},
 		"no gateway there":   {direct, on, "", "", "it is exported, but the peer has no mesh gateway"},
 		"unhealthy":          {direct, on, critical, "", "no healthy instance"},
