@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -124,6 +125,25 @@ func TestApplyPrunesCautiously(t *testing.T) {
 
 	a.expect(0, "", "kv put lictor/apply/shop garbage")
 	a.expect(1, "unreadable", "apply -prune=shop", newFolder(t, files))
+}
+
+func TestApplyDoesNotPruneWhatItFailedToTakeOver(t *testing.T) {
+	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	const secret = "11111111-aaaa-bbbb-cccc-000000000001"
+	a.expect(0, "", "acl policy create -name=team", `-rules=acl = "read" service_prefix "" { policy = "read" } key_prefix "" { policy = "read" }
+		key_prefix "lictor/apply/" { policy = "write" }`)
+	a.expect(0, "", "acl token create -policy-name=team -secret="+secret)
+	a.expect(0, "", "apply", newFolder(t, shopFiles("theirs")))
+	own := map[string]string{"kv/team/a": "1", "policies/team-a.hcl": "", "config/team.hcl": `Kind = "service-defaults" Name = "team"`}
+	a.expect(0, "", "apply -prune=team", newFolder(t, own))
+
+	mistaken := shopFiles("ours")
+	maps.Copy(mistaken, own)
+	a.expect(1, "Permission denied", "apply -prune=team -token="+secret, newFolder(t, mistaken))
+	a.expect(0, "0 to delete", "apply -prune=team -dry-run", newFolder(t, own))
+
+	a.expect(0, "Applied 4 of 4", "apply -prune=team", newFolder(t, mistaken))
+	a.expect(2, "4 to delete", "apply -prune=team -dry-run", newFolder(t, own))
 }
 
 func TestApplyAndExportWithALimitedToken(t *testing.T) {

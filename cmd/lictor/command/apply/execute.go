@@ -9,21 +9,22 @@ import (
 )
 
 // execute writes the plan, and stops at the first failure. The inventory gains the new names before the first write, and loses
-// the old ones after the last, so that a later run can delete whatever this one leaves behind.
+// the old ones after the last, so that a later run can delete whatever this one leaves behind. An existing object that needs an
+// update is recorded only at the end, because it is still someone else's if the update fails.
 func (r *run) execute(ctx context.Context, p *plan) error {
 	r.progress = r.console.StartProgress(cli.Phase{Label: "Applying changes", Unit: cli.Items, Total: int64(len(p.changes()))})
 	defer r.progress.Stop()
 	if p.stored == nil {
 		return r.writeChanges(ctx, p)
 	}
-	if err := p.stored.replace(ctx, r.client, p.stored.union(p.named)); err != nil {
+	if err := p.stored.replace(ctx, r.client, p.stored.union(p.named.without(p.updated()))); err != nil {
 		return fmt.Errorf("Error recording the folder's objects: %w", err)
 	}
 	if err := r.writeChanges(ctx, p); err != nil {
 		return err
 	}
 	if err := p.stored.replace(ctx, r.client, p.named); err != nil {
-		return fmt.Errorf("Error recording the deletions: %w", err)
+		return fmt.Errorf("Error recording the result: %w", err)
 	}
 	return nil
 }

@@ -57,6 +57,25 @@ func (p *plan) changes() []*change {
 	return slices.Concat(p.policyWrites, p.entries, p.keys, p.policyDeletions)
 }
 
+// updated returns the objects that exist and differ from their files.
+func (p *plan) updated() inventory {
+	var v inventory
+	for _, c := range p.changes() {
+		if c.Action != actionUpdate {
+			continue
+		}
+		switch c.Type {
+		case typeKey:
+			v.Keys = append(v.Keys, c.Name)
+		case typePolicy:
+			v.Policies = append(v.Policies, policyID(c.Name))
+		case typeEntry:
+			v.Config = append(v.Config, entryID(c.entry))
+		}
+	}
+	return inventory{}.union(v) // sorts the lists
+}
+
 func (p *plan) warnf(format string, args ...any) {
 	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
 }
