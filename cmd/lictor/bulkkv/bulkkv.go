@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"lictor/internal/apiclient"
+	"lictor/internal/foundation/keypath"
 	"lictor/internal/txn"
 )
 
@@ -39,7 +40,10 @@ func (op Op) size() int {
 }
 
 // Alone reports whether the operation cannot be part of a transaction, because of its size or its key.
-func (op Op) Alone() bool { return 1+op.size() > MaxBytes || !IsPlainName(op.Key) }
+func (op Op) Alone() bool { return 1+op.size() > MaxBytes || op.hasOddKey() }
+
+// hasOddKey reports whether an agent may refuse the key in a path. Consul cannot address one with a doubled slash, for example.
+func (op Op) hasOddKey() bool { return !IsPlainName(op.Key) || keypath.Clean(op.Key) != op.Key }
 
 // IsPlainName reports whether a name is printable UTF-8. JSON would alter an invalid key. By default, agents refuse an unprintable
 // one in a path, so a transaction would create a key that other commands cannot read or delete.
@@ -66,7 +70,7 @@ func batchLength(ops []Op) int {
 	size := 1
 	for i, op := range ops {
 		size += op.size()
-		if size > MaxBytes || seen[op.Key] || !IsPlainName(op.Key) {
+		if size > MaxBytes || seen[op.Key] || op.hasOddKey() {
 			return max(i, 1)
 		}
 		seen[op.Key] = true
@@ -74,8 +78,13 @@ func batchLength(ops []Op) int {
 	return len(ops)
 }
 
+var errTenancy = errors.New("transactions cannot select a namespace or partition: omit -namespace, -partition and CONSUL_NAMESPACE")
+
 // transact sends a transaction and decodes the response into out, which may be nil.
 func transact(ctx context.Context, cl *apiclient.Client, ops []Op, out any) error {
+	if cl.SelectsTenancy() { // Consul ignores the query parameters here, and would use the keys of the default namespace
+		return errTenancy
+	}
 	elements := make([]element, len(ops))
 	for i, op := range ops {
 		elements[i] = element{op}

@@ -41,6 +41,9 @@ func TestBatches(t *testing.T) {
 		"repeated key": {slices.Concat(sets(3), sets(2)), []int{3, 2}},
 		"large value":  {slices.Insert(sets(4), 2, Op{Key: "large", Value: make([]byte, MaxBytes)}), []int{2, 1, 2}},
 		"unprintable":  {slices.Insert(sets(4), 2, Op{Key: "a\nb"}), []int{2, 1, 2}},
+		"first slash":  {slices.Insert(sets(4), 2, Op{Key: "/a"}), []int{2, 1, 2}},
+		"double slash": {slices.Insert(sets(4), 2, Op{Key: "a//b"}), []int{2, 1, 2}},
+		"last slash":   {slices.Insert(sets(4), 2, Op{Key: "a/"}), []int{5}},
 		"not UTF-8":    {slices.Insert(sets(4), 2, Op{Key: "\xff"}), []int{2, 1, 2}},
 	} {
 		var got []int
@@ -85,6 +88,27 @@ func TestWriteSplitsAfter413AndNamesTheFailedKey(t *testing.T) {
 	done, err := w.Write(t.Context(), sets(8))
 	if done != 6 || len(written) != 6 || splits != 3 || fmt.Sprint(err) != `key "k7": index is stale` {
 		t.Errorf("%d done, %d reported, %d splits: %v", done, len(written), splits, err)
+	}
+}
+
+// Consul ignores ?ns on /v1/txn, so the operations would reach the keys of the default namespace.
+func TestNoTransactionGoesToANamespaceOrPartition(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		t.Errorf("sent %s", r.URL)
+	}))
+	defer server.Close()
+	for _, config := range []apiclient.Config{{Address: server.URL, Namespace: "team"}, {Address: server.URL, Partition: "team"}} {
+		cl, err := apiclient.New(config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := Writer{Client: cl}
+		if done, err := w.Write(t.Context(), sets(2)); done != 0 || !strings.Contains(fmt.Sprint(err), "namespace") {
+			t.Errorf("%d written: %v", done, err)
+		}
+		if _, err := Read(t.Context(), cl, []string{"a", "b"}, new(cli.Progress)); !strings.Contains(fmt.Sprint(err), "namespace") {
+			t.Errorf("read: %v", err)
+		}
 	}
 }
 
