@@ -2,6 +2,7 @@ package configentry
 
 import (
 	"cmp"
+	"encoding/base64"
 	"encoding/json"
 	"math"
 	"reflect"
@@ -79,6 +80,9 @@ func ParseResponse(response []byte) (e *Entry, unknown []string, err error) {
 	if form["Kind"] == ProxyDefaults {
 		delete(form, "Protocol") // Consul derives it from Config
 	}
+	if err := decodeInlineBytes(form); err != nil {
+		return nil, nil, err
+	}
 	e, err = new(decoder).parse(form, false)
 	if err != nil {
 		return nil, nil, err
@@ -91,6 +95,20 @@ func ParseResponse(response []byte) (e *Entry, unknown []string, err error) {
 	_ = checkUnknownFields(form, func(path string) { unknown = append(unknown, path) }) // its error repeats the paths
 	slices.Sort(unknown)
 	return e, unknown, nil
+}
+
+// decodeInlineBytes converts the only field of bytes, that of a JWT provider's CA, from the base64 of a response to the text of a request.
+func decodeInlineBytes(form map[string]any) error {
+	for _, name := range []string{"JSONWebKeySet", "Remote", "JWKSCluster", "TLSCertificates", "TrustedCA"} {
+		form, _ = form[name].(map[string]any)
+	}
+	encoded, ok := form["InlineBytes"].(string)
+	if !ok {
+		return nil
+	}
+	decoded, err := base64.StdEncoding.DecodeString(encoded)
+	form["InlineBytes"] = string(decoded)
+	return err
 }
 
 // isEmptyValue is like reflect.Value.IsZero, but also counts empty lists and maps.
@@ -155,6 +173,8 @@ func sparse(v reflect.Value, isUnset func(reflect.Value) bool) any {
 		return sparse(v.Elem(), isUnset)
 	case kind == reflect.Struct && v.Type() != timeType:
 		return sparseFields(v, isUnset)
+	case v.Type() == reflect.TypeFor[[]byte](): // servers take the bytes of a string as they are, and do not decode base64
+		return string(v.Bytes())
 	case kind == reflect.Slice:
 		elements := make([]any, v.Len())
 		for i := range elements {

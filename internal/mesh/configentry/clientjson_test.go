@@ -24,6 +24,7 @@ func TestRequestJSONHasExactlyTheFieldsThatAreSet(t *testing.T) {
 	for _, text := range []string{
 		`{"Kind":"http-route","Name":"r","Parents":[{"Name":"g"}],"Rules":[{"Services":[{"Name":"web"}]},{}],"Hostnames":[]}`,
 		`{"Kind":"http-route","Name":"r","Rules":[{"ResponseFilters":{"Headers":[{"Set":{"a":""}}]}}]}`,
+		`{"Kind":"jwt-provider","Name":"p","JSONWebKeySet":{"Remote":{"JWKSCluster":{"TLSCertificates":{"TrustedCA":{"InlineBytes":"PEM"}}}}}}`,
 		`{"Kind":"mesh"}`,
 		`{"Kind":"proxy-defaults","Name":"global","Config":{"a":false,"b":{"c":0,"d":null},"e":[]}}`,
 		`{"Kind":"service-resolver","Name":"web","Subsets":{"all":{}},"ConnectTimeout":"1m30s"}`,
@@ -52,6 +53,8 @@ func TestNormalJSON(t *testing.T) {
 			"LegacyCreateTime":"2020-01-01T00:00:00Z"},{"Name":"*","Action":"deny"}]}`, true},
 		{`{"Kind":"service-router","Name":"a","Routes":[{"Destination":{"Service":"b"}}]}`,
 			`{"Kind":"service-router","Name":"a","Routes":[{"Destination":{"Service":"b","Namespace":"default"}}]}`, true},
+		{`{"Kind":"jwt-provider","Name":"a","JSONWebKeySet":{"Remote":{"JWKSCluster":{"TLSCertificates":{"TrustedCA":{"InlineBytes":"PEM"}}}}}}`,
+			`{"Kind":"jwt-provider","Name":"a","JSONWebKeySet":{"Remote":{"JWKSCluster":{"TLSCertificates":{"TrustedCA":{"InlineBytes":"UEVN"}}}}}}`, true},
 		{`{"Kind":"http-route","Name":"a","Hostnames":[],"Rules":[{"Filters":{"Headers":[]}}]}`,
 			`{"Kind":"http-route","Name":"a","Rules":[{}],"Status":{"Conditions":[{"Type":"Accepted"}]}}`, true},
 		{`{"Kind":"api-gateway","Name":"a","Listeners":[{"Port":1,"Protocol":"tcp","TLS":{"Certificates":[{"Name":"c"}]}}]}`,
