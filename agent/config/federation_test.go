@@ -15,13 +15,13 @@ func TestGatewayFederationKeys(t *testing.T) {
 		noEffect   = GatewayFederationKey + ": has no effect: "
 	)
 	for name, c := range map[string]struct {
-		hcl, warning   string
-		wants, depends bool
+		hcl, warning string
+		wants        bool
 	}{
-		"secondary":       {hcl: certificates, wants: true, depends: true},
+		"secondary":       {hcl: certificates, wants: true},
 		"primary":         {hcl: certificates + ` primary_datacenter = "dc2"`, warning: "primary_gateways: has no effect in the primary", wants: true},
 		"without the key": {hcl: certificates + ` connect { enable_mesh_gateway_wan_federation = false }`, warning: "primary_gateways: has no effect without"},
-		"unverified":      {hcl: certificates + unverified, warning: "should be used with", wants: true, depends: true},
+		"unverified":      {hcl: certificates + unverified, warning: "should be used with", wants: true},
 		"client":          {hcl: certificates + ` server = false`, warning: noEffect + "only servers"},
 		"retry_join_wan":  {hcl: certificates + ` retry_join_wan = ["192.0.2.2"]`, warning: noEffect + "retry_join_wan"},
 		"no mesh":         {hcl: certificates + ` connect { enabled = false }`, warning: noEffect + "connect.enabled"},
@@ -36,6 +36,5 @@ func TestGatewayFederationKeys(t *testing.T) {
 			t.Errorf("%s: got the warnings %q and %v, want %q", name, warnings, l.NoEffect, c.warning)
 		}
 		checkEqual(t, name+": wants", l.Config.WantsGatewayFederation(), c.wants)
-		checkEqual(t, name+": depends", l.Config.DependsOnPrimaryGateways(), c.depends)
 	}
 }

@@ -21,12 +21,14 @@ type pruner struct {
 	*datacenter
 	*ca.RootPruner
 	federated bool
+	postponed bool
 	rotations int
 }
 
 func newPruner(d *datacenter) *pruner {
 	p := &pruner{datacenter: d}
-	p.RootPruner = &ca.RootPruner{CA: d.ca, Federated: func() bool { return p.federated }, Logger: slog.New(slog.DiscardHandler)}
+	p.RootPruner = &ca.RootPruner{CA: d.ca, Federated: func() bool { return p.federated }, Postponed: func() bool { return p.postponed },
+		Logger: slog.New(slog.DiscardHandler)}
 	return p
 }
 
@@ -55,8 +57,8 @@ func (p *pruner) rotate() string {
 	return old
 }
 
-// recordRetirements runs the leader task once.
-func (p *pruner) recordRetirements() {
+// runOnce runs the leader task once.
+func (p *pruner) runOnce() {
 	ctx, cancel := context.WithTimeout(p.t.Context(), time.Second)
 	defer cancel()
 	p.Run(ctx)
@@ -96,7 +98,7 @@ func TestRemoveExpiredRoot(t *testing.T) {
 				p.leaf()
 				c.prepare(p)
 				id := p.rotate()
-				p.recordRetirements()
+				p.runOnce()
 				time.Sleep(c.wait)
 				wantError(t, p.remove(id, false), c.reason)
 				time.Sleep(time.Hour)
@@ -111,14 +113,16 @@ func TestRemoveExpiredRoot(t *testing.T) {
 	}
 }
 
-func TestRotationRemovesExpiredRootsAtTheLimit(t *testing.T) {
+func TestExpiredRootsMakeRoomForRotations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPruner(newPrimary(t, nil))
 		for range 15 {
 			p.rotate()
 		}
 		wantError(t, p.tryRotate(), "too many CA roots")
+		p.runOnce()
 		time.Sleep(2 * time.Hour)
+		p.runOnce()
 		p.rotate()
 		if n := len(p.roots().Roots); n != 3 { // the first root signed for 72 hours
 			t.Errorf("%d roots", n)
@@ -126,13 +130,41 @@ func TestRotationRemovesExpiredRootsAtTheLimit(t *testing.T) {
 	})
 }
 
+func TestExpiredRootGoesAndItsCrossSignatureStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		primary := newPruner(newPrimary(t, nil))
+		secondary := newDatacenter(t, "dc1")
+		primary.federated = true
+		secondary.follow(primary.datacenter)
+		former := primary.roots()
+		primary.rotate()
+		expectRoots := func(after time.Duration, want int) {
+			t.Helper()
+			time.Sleep(after)
+			primary.runOnce()
+			time.Sleep(time.Minute)
+			for _, d := range []*datacenter{primary.datacenter, secondary} {
+				if n := len(d.roots().Roots); n != want {
+					t.Fatalf("got %d roots, want %d", n, want)
+				}
+				noError(t, verifyLeaf(d.leaf(), former))
+				noError(t, verifyLeaf(d.leaf(), primary.roots()))
+			}
+		}
+		expectRoots(0, 2)
+		expectRoots(73*time.Hour, 2) // a secondary's intermediate may still be valid
+		primary.federated, primary.postponed = false, true
+		expectRoots(0, 2)
+		primary.postponed = false
+		expectRoots(0, 1)
+	})
+}
+
 func TestForcedRemovalReachesSecondaries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		primary, secondary := newPruner(newPrimary(t, nil)), newPruner(newDatacenter(t, "dc1"))
-		primary.down.Store(true)
-		secondary.follow(primary.datacenter) // creates its own root, which cross-signs the primary's
-		primary.down.Store(false)
-		time.Sleep(time.Minute)
+		secondary.createOwnRoot() // it cross-signs the primary's
+		secondary.follow(primary.datacenter)
 		leaves := []*ca.Leaf{primary.leaf(), secondary.leaf()}
 		first := primary.rotate()
 		time.Sleep(time.Minute)

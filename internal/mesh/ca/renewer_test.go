@@ -72,6 +72,13 @@ func (d *datacenter) follow(primary *datacenter) {
 	time.Sleep(time.Minute)
 }
 
+// createOwnRoot gives a secondary the root that it has from a time without the primary's mesh.
+func (d *datacenter) createOwnRoot() {
+	b, err := ca.ParseBootstrap(nil)
+	noError(d.t, err)
+	noError(d.t, b.Ensure(d.t.Context(), d.ca.Log, time.Now()))
+}
+
 func (d *datacenter) roots() *ca.Roots {
 	roots, _, err := d.ca.Roots(d.ca.Log.DB().Read(), nil, nil)
 	noError(d.t, err)
@@ -112,11 +119,9 @@ func verifyLeaf(leaf *ca.Leaf, roots *ca.Roots) error {
 func TestMoveToPrimaryRoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		primary, secondary := newPrimary(t, nil), newDatacenter(t, "dc1")
-		primary.down.Store(true)
-		secondary.follow(primary)
+		secondary.createOwnRoot()
 		ownRoots, ownLeaf := secondary.roots(), secondary.leaf()
-		primary.down.Store(false)
-		time.Sleep(time.Minute)
+		secondary.follow(primary)
 		leaf, err := secondary.sign(ownRoots.TrustDomain) // an agent with outdated roots
 		noError(t, err)
 		if !strings.Contains(leaf.ServiceURI, primary.roots().TrustDomain) {
@@ -152,8 +157,7 @@ func TestSecondaryAwaitsPrimary(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), d)
 			defer cancel()
 			logger := slog.New(slog.NewTextHandler(&log, nil))
-			(&ca.Renewer{CA: secondary.ca, Bootstrap: b, Primary: primary, Logger: logger, Problems: problems,
-				AwaitPrimary: true}).Run(ctx)
+			(&ca.Renewer{CA: secondary.ca, Bootstrap: b, Primary: primary, Logger: logger, Problems: problems}).Run(ctx)
 			if got := problems.LastError(problem.CAFailed); got != "" {
 				t.Errorf("the problem remains: %s", got)
 			}
@@ -212,6 +216,7 @@ func TestPrimaryWithoutMeshIsNoProblem(t *testing.T) {
 		}
 		cancel()
 		running.Wait()
+		noError(t, verifyLeaf(secondary.leaf(), secondary.roots()))
 		if !strings.Contains(log.String(), "Connect must be enabled") {
 			t.Errorf("the log lacks the warning: %s", &log)
 		}

@@ -136,26 +136,3 @@ func TestGatewayFeatureAfterRestore(t *testing.T) {
 		})
 	}
 }
-
-func TestNewSecondaryBehindGatewaysAwaitsPrimary(t *testing.T) {
-	t.Parallel()
-	const gateways = gatewayFederationKey + ` primary_gateways = ["192.0.2.1:443"]`
-	for _, isNew := range []bool{true, false} {
-		Run(t, 0, 0, `datacenter = "dc2" primary_datacenter = "dc1"`, func(c *Cluster) {
-			n := c.newNode("s1", true, "bootstrap_expect = 1", newCertIssuer(c).issue("s1", "server", "dc2"))
-			if isNew {
-				n.Settings = gateways
-			}
-			n.Start()
-			c.Sleep(time.Minute)
-			n.restartWith(gateways)
-			c.Sleep(time.Minute)
-			if a := n.Request("GET", "/v1/agent/connect/ca/leaf/web", ""); a.OK() == isNew {
-				c.Errorf("new: %t: got %d %.200s", isNew, a.Status, a.Body)
-			}
-			if strings.Contains(n.log.String(), "no mesh certificates are issued until") != isNew {
-				c.Errorf("new: %t: the log is wrong about the wait", isNew)
-			}
-		})
-	}
-}

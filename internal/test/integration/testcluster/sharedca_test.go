@@ -23,15 +23,22 @@ func (n *Node) leafVerifies(service, roots string) bool {
 	return err == nil
 }
 
-// Without a replication token the secondary uses its own root. With one, it moves to the primary's.
+// While the primary has no mesh, the secondary uses its own root. It needs a replication token to move to the primary's.
 func TestSecondaryMovesToThePrimaryCA(t *testing.T) {
 	t.Parallel()
 	extra := fmt.Sprintf(`primary_datacenter = "dc1"
 		acl { enabled = true default_policy = "deny" tokens { initial_management = %[1]q agent = %[1]q default = %[1]q } }`, managementToken)
-	Federate(t, 2, 2, 1, extra, func(f *Federation) {
+	hcl := func(name string) []string {
+		return []string{extra, fmt.Sprintf("connect { enabled = %t }", strings.HasPrefix(name, "dc2"))}
+	}
+	FederateWith(t, 2, 2, 1, hcl, func(f *Federation) {
 		const path = "/v1/connect/ca/roots?pem=true"
 		dc2, client := f.DC(2), f.DC(2).Node("dc2-c1")
 		dc2.Eventually("dc2 has a root", func() bool { return strings.Contains(client.Request("GET", path, "").Body, "BEGIN") })
+		for _, n := range f.DC(1).servers() {
+			n.restartWith("connect { enabled = true }")
+		}
+		f.DC(1).Leader().awaitRoots()
 		own, shared := client.Get(path), f.DC(1).Leader().Get(path)
 		if client.leafVerifies("web", shared) {
 			t.Fatal("got an intermediate without operator:write")

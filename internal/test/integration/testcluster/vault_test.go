@@ -119,7 +119,7 @@ func TestVaultInTwoDatacenters(t *testing.T) {
 	hcl := func(name string) []string { return []string{`primary_datacenter = "dc1"`, vaultHCL(name[:3])} }
 	FederateWith(t, 2, 1, 0, hcl, func(f *Federation) {
 		primary, secondary := f.DC(1).Leader(), f.DC(2).Leader()
-		f.DC(2).Sleep(20 * time.Second) // the built-in provider would fall back to its own root
+		f.DC(2).Sleep(20 * time.Second)
 		secondary.expectVaultError(rootsPEMPath)
 		serveVault(f, f.Net)
 		roots := primary.awaitRoots()
