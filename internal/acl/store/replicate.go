@@ -3,6 +3,7 @@ package store
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"lictor/internal/acl"
@@ -65,13 +66,28 @@ func tokenLabel(t *Token) string {
 
 // HasReplicatedTokens reports whether any global token other than the anonymous one exists. Every datacenter creates its
 // own anonymous token; a primary always has another.
-func HasReplicatedTokens(tx *state.Tx) bool {
+func HasReplicatedTokens(tx *state.Tx) bool { return firstReplicatedToken(tx) != nil }
+
+func firstReplicatedToken(tx *state.Tx) *Token {
 	for t := range Tokens.All(tx) {
 		if !t.Local && t.AccessorID != AnonymousID {
-			return true
+			return t
 		}
 	}
-	return false
+	return nil
+}
+
+// ReplicatedTokens is HasReplicatedTokens for every request. It remembers the token that it found, and not the result, which a restore can change.
+type ReplicatedTokens struct{ found atomic.Pointer[Token] }
+
+// Exist is safe for concurrent use.
+func (r *ReplicatedTokens) Exist(tx *state.Tx) bool {
+	if t := r.found.Load(); t != nil && tokenByAccessor(tx, t.AccessorID) != nil {
+		return true
+	}
+	t := firstReplicatedToken(tx)
+	r.found.Store(t)
+	return t != nil
 }
 
 // HasTokens reports whether ACLs were bootstrapped here or in the primary datacenter.
