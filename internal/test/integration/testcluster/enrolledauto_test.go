@@ -79,3 +79,34 @@ func TestAutoClientsWorkWithServersThatEnrolledInPlace(t *testing.T) {
 		restartAndWrite()
 	})
 }
+
+func TestEnrollingInPlaceKeepsDNSPermissions(t *testing.T) {
+	t.Parallel()
+	Run(t, 0, 0, "", func(plain *Cluster) {
+		c := &enrolledCluster{plain, &enrollment.Founding{ManagementToken: "3fa85f64-5717-4562-b3fc-2c963f66afa6"}}
+		issuer, management := newCertIssuer(plain), "?token="+c.Founding.ManagementToken
+		s1 := c.Add("s1", true, issuer.issue("s1", "server", "dc1"), fmt.Sprintf(`bootstrap = true encrypt = %q
+			acl { enabled = true default_policy = "deny" enable_token_persistence = true tokens { initial_management = %q } }`,
+			gossipKey, c.Founding.ManagementToken))
+		c.Eventually("the management token exists", func() bool { return s1.Request("GET", "/v1/acl/tokens"+management, "").OK() })
+		s1.mustPut("/v1/acl/policy"+management, `{"Name": "web", "Rules": "service \"web\" { policy = \"read\" } node_prefix \"\" { policy = \"read\" }"}`)
+		s1.mustPut("/v1/acl/token/00000000-0000-0000-0000-000000000002"+management, `{"Policies": [{"Name": "web"}]}`)
+		for _, service := range []string{"web", "payroll"} {
+			s1.Request("PUT", "/v1/catalog/register"+management, fmt.Sprintf(`{"Node": "host", "Address": "192.0.2.9", "Service": {"Service": %q}}`, service))
+		}
+		body, err := json.Marshal(enrollment.AdoptRequest{CACert: string(issuer.ca.Cert), CAKey: string(issuer.ca.Key)})
+		c.check(err)
+		c.operate("PUT", "/adopt"+management, string(body))
+		agentToken := s1.mustPut("/v1/acl/token"+management, `{"NodeIdentities": [{"NodeName": "s1", "Datacenter": "dc1"}]}`)
+		c.check(s1.Tokens.Set("agent", agentToken["SecretID"].(string)))
+		s1.hcl = append(s1.hcl, c.enrollmentConfig("s1"), fmt.Sprintf("enrollment { in_place = true server_addresses = [%q] }", s1.Addr))
+		c.check(c.host(s1).Adopt(c.Context(), s1.Cfg, ""))
+		s1.Crash()
+		s1.Start()
+		c.WaitStable()
+		c.Sleep(time.Minute)
+		if !resolves(s1, "web.service.consul.") || resolves(s1, "payroll.service.consul.") {
+			c.Fatal("DNS does not resolve exactly what the anonymous token may read")
+		}
+	})
+}
