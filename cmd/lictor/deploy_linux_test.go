@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -30,24 +29,6 @@ func readDist(t *testing.T, name string, unmarshal func([]byte, any) error, into
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
-}
-
-func TestKubernetesAgentConfigIsValid(t *testing.T) {
-	var config string
-	readDist(t, "kubernetes.yaml", func(data []byte, _ any) error {
-		for decoder := yaml.NewDecoder(bytes.NewReader(data)); config == ""; {
-			var object struct{ Data map[string]string }
-			if err := decoder.Decode(&object); err != nil {
-				return fmt.Errorf("find agent.json: %w", err)
-			}
-			config = object.Data["agent.json"]
-		}
-		return nil
-	}, nil)
-	im := newTestImage(t)
-	im.write("agent.json", config)
-	im.write("pod.hcl", `advertise_addr = "127.0.0.1"`)
-	im.expect(0, "Configuration is valid", "lictor", "validate", "agent.json", "pod.hcl")
 }
 
 // monitoredMetrics returns the metrics that the alert rules and the dashboard query.

@@ -36,7 +36,7 @@ type config struct {
 	ServerName string // in the servers' certificate; empty without TLS
 	CASecret   string // holds the ca.crt that verifies the servers
 
-	Credentials    string // the Secret to generate; empty if the user manages secrets and ACLs
+	Credentials    string // the Secret to generate
 	ExistingSecret string // supplies the rootKeys, if set
 	PublicCASecret string // gets a copy of the ca.crt, if set
 	Certificates   []certificate

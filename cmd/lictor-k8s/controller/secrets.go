@@ -65,9 +65,6 @@ func (c *controller) ensureCredentials(ctx context.Context, p *pass, now time.Ti
 
 // ensureSecrets maintains the root Secret and the certificates.
 func (c *controller) ensureSecrets(ctx context.Context, p *pass, now time.Time) error {
-	if c.Credentials == "" {
-		return nil
-	}
 	err := c.ensureCredentials(ctx, p, now)
 	if p.credentials == nil {
 		return err

@@ -24,9 +24,6 @@ clusterDomain: cluster.local
 secrets:
   # A Secret with the keys gossip-key, management-token and recovery-token. If empty, they are generated.
   existingSecret: ""
-  # A Secret whose key secrets.hcl is loaded by the servers. If set, the chart generates no secrets and creates no ACL tokens,
-  # which rules out client, sync, serviceMonitor and generated certificates.
-  configSecret: ""
 
 acl:
   defaultPolicy: deny
@@ -66,7 +63,7 @@ externalServers:
 
 server:
   replicas: 3
-  # For agents that have no route to pods, "hostPort" and "hostNetwork" advertise the node's address, with ports 8300 to 8302.
+  # For agents that have no route to pods, "hostPort" and "hostNetwork" advertise the node's address, with ports 8300 to 8302, and 8503 with TLS.
   # "hostNetwork" also opens the HTTP API and DNS there. The "baseline" Pod Security level forbids both.
   network: pod
   # Neither can change after the installation. An empty class means the default one.
@@ -105,8 +102,8 @@ client:
   # As for servers. Gossip uses port 8301 of the node, or 8311 if server.network is not "pod" either.
   network: pod
   # A directory of the node, in which an init container that runs as root creates the data directory.
-  # If empty, a replaced pod starts without the services that were registered with it.
-  dataHostPath: ""
+  # "auto" means /var/lib/lictor-k8s if the user is fixed, and otherwise "". With "", a replaced pod loses its registered services.
+  dataHostPath: auto
   extraConfig: {}
   resources:
     requests: {cpu: 50m, memory: 128Mi}
@@ -146,11 +143,6 @@ dns:
   # A fixed address keeps the CoreDNS configuration valid after a reinstallation.
   clusterIP: ""
   annotations: {}
-
-# Serves consul-dataplane over TLS, at RELEASE-server on port 8503: see docs/mesh/dataplane.md. Changing it replaces the servers.
-# Unless server.network is "pod", that is also a port of the node. consul-k8s needs the HTTP API there too, which "hostPort" does not open.
-dataplane:
-  enabled: false
 
 # Registers Kubernetes Services in the catalog. docs/reference/kubernetes-sync.md describes the settings.
 sync:

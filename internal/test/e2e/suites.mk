@@ -24,9 +24,8 @@ e2e-crash: build ## kill -9 under load: 50 server kills, 200 leader kills, 30 ki
 	$(E2E) -timeout 30m ./internal/test/e2e/crash
 e2e-datacenters: build ## add, retire, promote and rebuild enrolled datacenters, and cut the WAN between them; needs what production needs, and TUN devices
 	$(E2E) -parallel 4 -timeout 20m -run 'TestDatacenters$(value RUN)' ./internal/test/e2e/production
-e2e-deploy: build ## validate the monitoring, Compose and Kubernetes files in dist, and the OpenAPI file; needs promtool, docker-compose, helm, openapi-spec-validator, python3 and tini
+e2e-deploy: build ## validate the monitoring and Compose files in dist, and the OpenAPI file; needs promtool, docker-compose, openapi-spec-validator, python3 and tini
 	.ci/deploy
-	dist/helm/manifest | diff dist/kubernetes.yaml - || { echo "run: dist/helm/manifest >dist/kubernetes.yaml"; exit 1; }
 e2e-dist: dist ## test the release files, and installing the last commit from source; needs dpkg, gpg and unzip, and root and rpm for all tests
 	PLATFORMS='$(PLATFORMS)' DISCOVER_PLATFORMS='$(DISCOVER_PLATFORMS)' $(E2E) -timeout 20m ./internal/test/e2e/install
 e2e-envoy: build $(PREVIOUS) ## send real traffic through Envoy during routine work, denies and upgrades, also between peers and in pods without an agent; takes RUN=REGEXP; needs Linux, iproute2, iptables, prometheus, and Envoy in PATH or ENVOY=/path

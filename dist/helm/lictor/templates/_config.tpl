@@ -12,11 +12,7 @@ retry_join:
 acl:
   enabled: true
   default_policy: {{ .Values.acl.defaultPolicy }}
-  {{- if .Values.secrets.configSecret }}
-  enable_token_persistence: true
-  {{- else }}
   enable_strict_permissions: true
-  {{- end }}
 {{- if .Values.tls.enabled }}
 ports: {http: -1, https: 8501}
 tls:
@@ -34,9 +30,6 @@ skip_leave_on_interrupt: false
 bootstrap_expect: {{ .Values.server.replicas }}
 autopilot: {min_quorum: {{ .Values.server.replicas }}}
 ui_config: {enabled: {{ .Values.ui.enabled }}}
-{{- if (.Values.dataplane).enabled }}
-connect: {enable_dataplane: true}
-{{- end }}
 {{- end }}
 
 {{/* lictor.configFiles returns a ConfigMap's data. It takes the chart's configuration and the user's, which is loaded later. */}}
@@ -89,7 +82,6 @@ Port: {{ include "lictor.port" . }}
 ServerName: {{ include "lictor.serverName" . }}
 CASecret: {{ include "lictor.serverTLSSecret" . | quote }}
 {{- end }}
-{{- if not .Values.secrets.configSecret }}
 Credentials: {{ $name }}-credentials
 ExistingSecret: {{ quote .Values.secrets.existingSecret }}
 Policies: {{- include "lictor.policies" . | nindent 2 }}
@@ -105,7 +97,6 @@ Consumers:
   {{- if .Values.sync.enabled }}
   - {Name: sync, Secret: {{ $name }}-sync-credentials}
   {{- end }}
-{{- end }}
 {{- if and .Values.tls.enabled (not .Values.tls.existingSecret) }}
 Certificates:
   - Secret: {{ $name }}-tls

@@ -19,6 +19,10 @@
 
 {{- define "lictor.clientConfig" }}
 {{- $config := include "lictor.agentConfig" . | fromYaml }}
+{{- if eq (toString .Values.client.dataHostPath) "auto" }}
+{{- /* The directory outlasts an uninstallation, and a stored keyring would override the next cluster's gossip key. */}}
+{{- $_ := set $config "disable_keyring_file" true }}
+{{- end }}
 {{- if include "lictor.external" . }}
 {{- $_ := set $config "retry_join" .Values.externalServers.join }}
 {{- if .Values.externalServers.autoEncrypt }}

@@ -2,6 +2,14 @@
 {{- $name := print (include "lictor.name" .) "-client" }}{{ $labels := include "lictor.labels" $name }}
 {{- $scheme := include "lictor.scheme" . }}{{ $port := include "lictor.port" . }}
 {{- $gossip := include "lictor.clientGossipPort" . }}{{ $autoEncrypt := and (include "lictor.external" .) .Values.externalServers.autoEncrypt }}
+{{- $user := dig "podSecurityContext" "runAsUser" (include "lictor.userID" .) .Values.client }}
+{{- $user = dig "containerSecurityContext" "runAsUser" $user .Values.client }}
+{{- $hostPath := .Values.client.dataHostPath | default "" }}
+{{- if eq $hostPath "auto" }}
+{{- $hostPath = ternary "" "/var/lib/lictor-k8s" (empty (toString $user)) }}
+{{- else if and $hostPath (not (toString $user)) }}
+{{- fail "client.dataHostPath needs a fixed user: set userID or client.podSecurityContext.runAsUser" }}
+{{- end }}
 {{- $files := include "lictor.configFiles" (list (include "lictor.clientConfig" .) .Values.client.extraConfig) -}}
 apiVersion: v1
 kind: ConfigMap
@@ -41,10 +49,7 @@ spec:
       {{- with .Values.client.affinity }}
       affinity: {{ toJson . }}
       {{- end }}
-      {{- if .Values.client.dataHostPath }}
-      {{- $user := dig "podSecurityContext" "runAsUser" (include "lictor.userID" .) .Values.client }}
-      {{- $user = dig "containerSecurityContext" "runAsUser" $user .Values.client }}
-      {{- if not (toString $user) }}{{ fail "client.dataHostPath needs a fixed user: set userID or client.podSecurityContext.runAsUser" }}{{ end }}
+      {{- if $hostPath }}
       {{- $container := include "lictor.container" (list . .Values.client) | fromYaml }}
       # Kubernetes does not apply fsGroup to a hostPath.
       initContainers:
@@ -103,7 +108,7 @@ spec:
                   items: [{key: secrets.hcl, path: secrets.hcl}]
               {{- end }}
         - name: data
-          {{- with .Values.client.dataHostPath }}
+          {{- with $hostPath }}
           # The init container changes the owner, so the directory must be the chart's own.
           hostPath: {path: "{{ clean . }}/{{ $.Release.Namespace }}_{{ $name }}", type: DirectoryOrCreate}
           {{- else }}

@@ -64,7 +64,7 @@ template:
           - {name: wan-udp, containerPort: 8302, protocol: UDP, hostPort: 8302}
           {{- end }}
           - {name: {{ include "lictor.scheme" . }}, containerPort: {{ include "lictor.port" . }}}
-          {{- if (.Values.dataplane).enabled }}
+          {{- if .Values.tls.enabled }}
           - {name: grpc, containerPort: 8503{{ include "lictor.hostPort" (list $server 8503) }}}
           {{- end }}
           - {name: dns-tcp, containerPort: 8600}
@@ -85,13 +85,8 @@ template:
           sources:
             - configMap: {name: {{ quote $name }}}
             - secret:
-                {{- with .Values.secrets.configSecret }}
-                name: {{ quote . }}
-                items: [{key: secrets.hcl, path: secrets.hcl}]
-                {{- else }}
                 name: {{ $name }}-server-credentials
                 items: [{key: gossip.json, path: gossip.json}, {key: tokens.json, path: tokens.json}]
-                {{- end }}
             {{- with $server.extraConfigSecret }}
             - secret:
                 name: {{ quote . }}

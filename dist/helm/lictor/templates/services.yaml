@@ -16,7 +16,7 @@ spec:
     - {name: gossip-tcp, port: 8301}
     - {name: gossip-udp, port: 8301, protocol: UDP}
     - {name: {{ $scheme }}, port: {{ include "lictor.port" . }}}
-    {{- if (.Values.dataplane).enabled }}
+    {{- if .Values.tls.enabled }}
     - {name: grpc, port: 8503}
     {{- end }}
 ---

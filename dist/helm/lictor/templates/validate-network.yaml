@@ -3,7 +3,7 @@
 {{- if not (or $v.sync.enabled $v.client.enabled) }}
 {{- fail "with externalServers the chart runs no servers: set sync.enabled or client.enabled" }}
 {{- end }}
-{{- if or $v.secrets.existingSecret $v.secrets.configSecret $v.tls.existingSecret (include "lictor.onHost" $v.server) ($v.ui.ingress).enabled }}
+{{- if or $v.secrets.existingSecret $v.tls.existingSecret (include "lictor.onHost" $v.server) ($v.ui.ingress).enabled }}
 {{- fail "secrets, tls.existingSecret, server.network and ui.ingress are for the chart's servers, and cannot be combined with externalServers" }}
 {{- end }}
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (include "lictor.name" .) }}

@@ -4,21 +4,13 @@
 {{- fail "the release name, or fullnameOverride, must start with a letter, and have at most 40 lower-case letters, digits and hyphens" }}
 {{- end }}
 {{- if $v.secrets.configSecret }}
-{{- if or $v.secrets.existingSecret $v.client.enabled $v.sync.enabled $v.serviceMonitor.enabled }}
-{{- fail "secrets.configSecret creates no ACL tokens, so it cannot be combined with secrets.existingSecret, client, sync or serviceMonitor" }}
-{{- end }}
-{{- if and $v.tls.enabled (not $v.tls.existingSecret) }}
-{{- fail "secrets.configSecret generates no certificates: set tls.existingSecret, or tls.enabled=false" }}
-{{- end }}
+{{- fail "secrets.configSecret is no longer supported: put the gossip key, a management token and a recovery token in secrets.existingSecret" }}
 {{- end }}
 {{- if and $v.client.enabled (not (include "lictor.external" .)) (ne (empty $v.tls.existingSecret) (empty $v.tls.existingClientSecret)) }}
 {{- fail "servers and client agents must share a CA: set both tls.existingSecret and tls.existingClientSecret, or neither" }}
 {{- end }}
 {{- if and (not $v.tls.enabled) (or $v.tls.existingSecret $v.tls.existingClientSecret) }}
 {{- fail "tls.existingSecret and tls.existingClientSecret need tls.enabled" }}
-{{- end }}
-{{- if and ($v.dataplane).enabled (or (not $v.tls.enabled) (include "lictor.external" .)) }}
-{{- fail "dataplane.enabled needs the chart's servers and tls.enabled, because xDS carries private keys" }}
 {{- end }}
 {{- range list $v.server.extraConfig $v.client.extraConfig }}
 {{- if or (hasKey . "encrypt") (dig "acl" "tokens" dict .) }}

@@ -1,4 +1,4 @@
-// Package kubernetes tests the Helm chart, dist/kubernetes.yaml and `lictor-k8s sync` against a real Kubernetes control plane.
+// Package kubernetes tests the Helm chart and `lictor-k8s sync` against a real Kubernetes control plane.
 // Run it as root with `make e2e SUITE=kubernetes`. It needs ip, etcd, kube-apiserver, kube-controller-manager, kube-scheduler,
 // kubectl, helm and coredns in PATH; .ci/install names the conda-forge packages.
 //

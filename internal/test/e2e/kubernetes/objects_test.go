@@ -108,6 +108,7 @@ type probe struct {
 type volume struct {
 	Name                  string
 	EmptyDir              *struct{}
+	HostPath              *struct{ Path string }
 	PersistentVolumeClaim *struct{ ClaimName string }
 	ConfigMap, Secret     *keySource
 	Projected             *struct {

@@ -3,7 +3,10 @@
 package kubernetes
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
+	"net/http"
 	"testing"
 
 	"github.com/hashicorp/consul/api"
@@ -14,6 +17,7 @@ func TestClientsAndLossOfAllPods(t *testing.T) {
 	r.allowHostPorts(t)
 	r.install(t, "--set=client.enabled=true")
 	r.waitForClients(t)
+	r.keepsRegistrationsOverUpgrade(t)
 	old := r.servers(t)
 	writes := r.startWriter(t)
 
@@ -28,6 +32,40 @@ func TestClientsAndLossOfAllPods(t *testing.T) {
 	}
 	r.waitForVoters(t)
 	writes.verify(t)
+	r.waitForClients(t)
+}
+
+// keepsRegistrationsOverUpgrade registers a service with a client agent, and replaces the agents' pods.
+func (r *release) keepsRegistrationsOverUpgrade(t *testing.T) {
+	old, err := r.pods("lictor-client")
+	must(t, err)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(r.secrets(t)["lictor-tls"]["ca.crt"])
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "localhost"}, DisableKeepAlives: true}
+	agentIn := func(p pod) *api.Agent {
+		return newClient(t, api.Config{Address: "https://" + p.Status.PodIP + ":8501", Token: r.config.Token, HttpClient: &http.Client{Transport: transport}}).Agent()
+	}
+	must(t, agentIn(old[0]).ServiceRegister(&api.AgentServiceRegistration{Name: "web", Port: 80}))
+
+	r.helm(t, "upgrade", "--set=client.enabled=true,client.podAnnotations.changed=yes", "--wait")
+	waitFor(t, "the service on the new pod", func() error {
+		clients, err := r.pods("lictor-client")
+		if err != nil {
+			return err
+		}
+		for _, p := range clients {
+			if containsPod(old, p) {
+				return fmt.Errorf("%s has not been replaced", p.Metadata.Name)
+			}
+		}
+		for _, p := range clients {
+			if p.Spec.NodeName == old[0].Spec.NodeName && p.ready() {
+				_, _, err := agentIn(p).Service("web", nil)
+				return err
+			}
+		}
+		return fmt.Errorf("no client agent is ready on %s", old[0].Spec.NodeName)
+	})
 	r.waitForClients(t)
 }
 

@@ -60,19 +60,23 @@ func TestPodValues(t *testing.T) {
 	}
 }
 
-func TestDataplaneValue(t *testing.T) {
+func TestValuesDecidePortsAndHostPaths(t *testing.T) {
 	t.Parallel()
-	for values, want := range map[string]struct{ enabled, onHost int }{
-		"server.network=hostPort":                        {},
-		"dataplane.enabled=true,client.enabled=true":     {enabled: 1},
-		"dataplane.enabled=true,server.network=hostPort": {enabled: 1, onHost: 1},
+	for _, test := range []struct {
+		values, text string
+		want         int
+	}{
+		{"tls.enabled=true", "{name: grpc, port: 8503}", 1},
+		{"tls.enabled=true", "containerPort: 8503}", 1},
+		{"server.network=hostPort", "hostPort: 8503", 1},
+		{"server.network=hostPort,tls.enabled=false", "8503", 0},
+		{"client.enabled=true", "/var/lib/lictor-k8s/", 1},
+		{"client.enabled=true,userID=auto", "hostPath", 0},
+		{"client.enabled=true,client.dataHostPath=", "hostPath", 0},
 	} {
-		manifests, err := kube.run("", "helm", "template", "lictor", filepath.Join(repository, "dist/helm/lictor"), "--set="+values)
+		manifests, err := kube.run("", "helm", "template", "lictor", filepath.Join(repository, "dist/helm/lictor"), "--set="+test.values)
 		must(t, err)
-		for _, text := range []string{`"enable_dataplane": true`, "{name: grpc, port: 8503}", "containerPort: 8503"} {
-			expectCount(t, manifests, text, want.enabled)
-		}
-		expectCount(t, manifests, "hostPort: 8503", want.onHost)
+		expectCount(t, manifests, test.text, test.want)
 	}
 }
 
@@ -99,7 +103,7 @@ func TestSubchart(t *testing.T) {
 func TestNewValuesAreOptional(t *testing.T) {
 	t.Parallel()
 	chart := copyChart(t, t.TempDir())
-	want, err := kube.run("", "helm", "template", "lictor", chart, allComponents)
+	want, err := kube.run("", "helm", "template", "lictor", chart, allComponents, "--set=client.dataHostPath=") // the previous default
 	must(t, err)
 	old, err := kube.run("", "helm", "show", "values", filepath.Join(repository, "bin/chart-"+proccluster.Previous().Commit+".tgz"))
 	must(t, errors.Join(err, writeFile(filepath.Join(chart, "values.yaml"), []byte(old), 0o644)))
@@ -124,8 +128,7 @@ func TestImpossibleValues(t *testing.T) {
 		{"userID=auto,client.enabled=true,client.dataHostPath=/data", "needs a fixed user"},
 		{"server.serviceAccount.annotations.a=b", "needs server.serviceAccount.create"},
 		{`server.podLabels.app\.kubernetes\.io/name=x`, "podLabels cannot set"},
-		{"dataplane.enabled=true,tls.enabled=false", "dataplane.enabled needs"},
-		{external + "sync.enabled=true,externalServers.host=vm,dataplane.enabled=true", "dataplane.enabled needs"},
+		{"secrets.configSecret=lictor", "in secrets.existingSecret"},
 		{"ui.ingress.enabled=true", "ui.ingress.hosts"},
 	} {
 		_, err := kube.run("", "helm", "template", "lictor", filepath.Join(repository, "dist/helm/lictor"), "--set="+test.values)

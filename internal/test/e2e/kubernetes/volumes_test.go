@@ -36,6 +36,9 @@ func (w *podWorker) createVolume(v volume) (string, error) {
 	switch {
 	case v.EmptyDir != nil:
 		return dir, w.createDirectory(dir, 0o777)
+	case v.HostPath != nil: // fsGroup does not apply
+		dir = filepath.Join(kube.dir, "nodes", w.pod.Spec.NodeName, v.HostPath.Path)
+		return dir, os.MkdirAll(dir, 0o755)
 	case v.PersistentVolumeClaim != nil:
 		return w.openClaim(v.PersistentVolumeClaim.ClaimName)
 	case v.ConfigMap != nil:
