@@ -14,12 +14,10 @@ import (
 	"lictor/raftstore"
 )
 
-func (a *Agent) servesDataplane() bool { return a.server != nil && a.Cfg.Mesh.Connect.Dataplane }
-
 // registerDataplane adds the methods of consul-dataplane to the gRPC servers.
 func (a *Agent) registerDataplane(servers ...*grpcserver.Server) {
-	if !a.servesDataplane() {
-		dataplane.RegisterDisabled(a.Log.With(logging.Module, "agent.dataplane"), a.Problems, servers...)
+	if a.server == nil {
+		dataplane.RegisterRefusals(a.Log.With(logging.Module, "agent.dataplane"), a.Problems, servers...)
 		return
 	}
 	auth := dataplane.Authenticator{ACLsEnabled: a.acls.enabled, Resolve: a.acls.resolveLocal}

@@ -32,7 +32,7 @@ import (
 )
 
 func dataplaneCallsHCL(t *testing.T) string {
-	return fmt.Sprintf(`ports { grpc = %d } connect { enabled = true enable_dataplane = true }`, freePort(t))
+	return fmt.Sprintf(`ports { grpc = %d } connect { enabled = true }`, freePort(t))
 }
 
 // A podCaller makes the calls of consul-dataplane to one server.
@@ -168,7 +168,7 @@ func TestDataplaneBootstrapParams(t *testing.T) {
 	if text != "web pods dc1 default default map[central:x own:1] 1\n" {
 		t.Errorf("params = %s", text)
 	}
-	q := catalog.ProxyOnNode{Node: "pods", ID: "web-proxy", RequireNodeRead: true} // as xDS reads without connect.enable_dataplane
+	q := catalog.ProxyOnNode{Node: "pods", ID: "web-proxy", RequireNodeRead: true} // as a server of 0.12.0 may read it
 	if a, err := view.Read(timeoutCtx(t), p.views, catalog.ProxyQuery, &view.Options{Header: rpc.Header{Token: reader}}, q); err != nil || a.Value().Node != nil {
 		t.Errorf("node:read was not required: %v", err)
 	}
@@ -328,9 +328,6 @@ func TestDataplaneBootstrapWaitsForALeader(t *testing.T) {
 	p.expect("WatchServers", p.watchServers(""), codes.OK)
 	_, err := p.login("pods", "jwt")
 	p.expect("login without ACLs", err, codes.FailedPrecondition)
-	if !slices.Contains(p.findingKeys(), "connect.enable_dataplane") {
-		t.Error("check-security does not report the methods without ACLs")
-	}
 	done := make(chan error, 1)
 	go func() { done <- p.bootstrap("", "pods", "web-proxy") }()
 	p.awaitWaitingCalls(1)
@@ -365,17 +362,4 @@ func TestPodStartsOnAFollower(t *testing.T) {
 	p.expect("forwarded login with a bad JWT", err, codes.Unauthenticated)
 	_, err = p.login("missing", "forged")
 	p.expect("forwarded login with an unknown method", err, codes.InvalidArgument)
-}
-
-func TestSecurityFindingForPlaintextLogin(t *testing.T) {
-	s := startManaged(t, t.TempDir(), dataplaneCallsHCL(t))
-	c := *s.Cfg
-	if text := exposedDataplane(s.Agent, &c); text != "" {
-		t.Errorf("on loopback: %s", text)
-	}
-	c.Network.Endpoints.GRPC = slices.Clone(c.Network.Endpoints.GRPC)
-	c.Network.Endpoints.GRPC[0].Address = "192.0.2.1:8502"
-	if text := exposedDataplane(s.Agent, &c); !strings.Contains(text, "192.0.2.1:8502") {
-		t.Errorf("on another address: %q", text)
-	}
 }

@@ -30,7 +30,7 @@ const readCatalog = `node_prefix "" { policy = "read" } service_prefix "" { poli
 
 func startPodDNS(t *testing.T, hcl ...string) *podDNS {
 	port := freePort(t)
-	s := startManaged(t, t.TempDir(), append(hcl, fmt.Sprintf(`ports { dns = -1 grpc = %d } connect { enable_dataplane = true }
+	s := startManaged(t, t.TempDir(), append(hcl, fmt.Sprintf(`ports { dns = -1 grpc = %d }
 		acl { tokens { dns = %q default = %[2]q } }`, port, management))...)
 	conn, err := grpc.NewClient(fmt.Sprint("127.0.0.1:", port), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {

@@ -73,12 +73,10 @@ func (a *Agent) listenGRPC(l config.Listen) (net.Listener, error) {
 // startGRPC registers the gRPC services and serves the open listeners.
 func (a *Agent) startGRPC() error {
 	c := grpcserver.Config{KeepaliveInterval: a.Cfg.Raft.Performance.KeepaliveInterval, KeepaliveTimeout: a.Cfg.Raft.Performance.KeepaliveTimeout,
-		Log: a.Log.With(logging.Module, "agent.grpc"), Problems: a.Problems, TrackConnections: a.servesDataplane()}
+		Log: a.Log.With(logging.Module, "agent.grpc"), Problems: a.Problems, TrackConnections: a.server != nil}
 	plain := grpcserver.New(c)
 	if a.server != nil {
 		c.Handoff = a.server.PeeringHandoff()
-	}
-	if a.servesDataplane() {
 		c.QueuedHandshake = func(t *tls.Config) func(net.Conn) (*tls.Conn, error) {
 			return a.transport.mux.QueuedHandshake(a.ctx, t)
 		}

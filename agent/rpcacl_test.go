@@ -331,7 +331,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addQuery(d, catalog.NodeQuery, catalog.OnNode{Node: "secret-node"}, shown(onNode("read"), onService("write"), "secret-node"))
 	addQuery(d, catalog.NodeServicesQuery, catalog.OnNode{Node: "secret-node"}, shown(onNode("read")+onService("read"), onNode("write"), "secret-service"))
 	addQuery(d, catalog.ProxyQuery, catalog.ProxyOnNode{Node: "secret-node", ID: "secret-id"},
-		shown(onNode("read")+onService("read"), onService("write"), "secret-service")) // without connect.enable_dataplane
+		shown(onService("read"), onNode("write"), "secret-service"))
 	addQuery(d, catalog.ServicesQuery, catalog.Services{}, shown(onNode("read")+onService("read"), onService("write"), "secret-service"))
 	addQuery(d, catalog.ServiceNodesQuery, catalog.ServiceNodes{Service: "secret-service"}, ofInstances)
 	addQuery(d, catalog.ServiceHealthQuery, catalog.ServiceHealth{Service: "secret-service"}, ofInstances)

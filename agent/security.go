@@ -40,8 +40,6 @@ func securityChecks() []securityCheck {
 			}
 			return when(!c.ACL.Enabled, "ACLs are disabled: anyone who can reach the API has full access")
 		}, "acl { enabled = true default_policy = \"deny\" }"},
-		{"connect.enable_dataplane", exposedDataplane,
-			"acl { enabled = true default_policy = \"deny\" } and ports { grpc = -1 grpc_tls = 8503 }, or connect { enable_dataplane = false }"},
 		{"acl.default_policy", func(a *Agent, c *config.Config) string {
 			if followsServers(a, c) {
 				return when(c.ACL.Enabled, followsServersText)
@@ -140,20 +138,6 @@ func (p process) securityFindings(ctx context.Context, warnings bool) []httpapi.
 func plaintextHTTP(_ *Agent, c *config.Config) string {
 	address := reachableAddress(c.Network.Endpoints.HTTP)
 	return when(address != "", fmt.Sprintf("the API is served in plaintext at %s, tokens included", address))
-}
-
-// exposedDataplane reports the methods of consul-dataplane if they need no token, or if a login crosses the network in plaintext.
-func exposedDataplane(a *Agent, c *config.Config) string {
-	listeners := &c.Network.Endpoints
-	switch {
-	case !a.servesDataplane():
-		return ""
-	case !c.ACL.Enabled:
-		return when(len(listeners.GRPC)+len(listeners.GRPCTLS) > 0,
-			"ACLs are disabled: anyone who can reach a gRPC port can list the servers, query DNS and read any proxy's bootstrap configuration")
-	}
-	address := reachableAddress(listeners.GRPC)
-	return when(address != "", fmt.Sprintf("consul-dataplane can log in over plaintext at %s, which exposes bearer tokens and new ACL tokens", address))
 }
 
 // reachableAddress returns the first TCP address that is not on loopback, or "".

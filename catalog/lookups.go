@@ -122,7 +122,6 @@ func (s *Service) NodeServices(tx *state.Tx, az acl.Authorizer, q *OnNode) (*Nod
 }
 
 // Proxy serves ProxyQuery. It watches one instance and its node.
-// Any agent can send the query, so the caller may waive node:read only with connect.enable_dataplane.
 func (s *Service) Proxy(tx *state.Tx, az acl.Authorizer, q *ProxyOnNode) (*NodeServiceList, uint64, error) {
 	central := s.central(q.MergeCentralConfig)
 	index := max(tx.Unwatched().Changed(nodes.Name(), instances.Name()), central.Index(tx))
@@ -131,7 +130,7 @@ func (s *Service) Proxy(tx *state.Tx, az acl.Authorizer, q *ProxyOnNode) (*NodeS
 		n = FindNodeByID(tx, q.Node)
 	}
 	var i *Instance
-	if waived := s.Dataplane && !q.RequireNodeRead; n != nil && (waived || n.Readable(az)) {
+	if n != nil && (!q.RequireNodeRead || n.Readable(az)) {
 		i = FindInstance(tx, n.Node, q.ID)
 	}
 	if i == nil || i.ID != q.ID || !az.Allow(acl.Service, i.Service, acl.Read) {

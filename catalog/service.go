@@ -32,8 +32,6 @@ type Service struct {
 	Agents   Agents        // nil means that there are none
 	// StrictPermissions is acl.enable_strict_permissions.
 	StrictPermissions bool
-	// Dataplane is connect.enable_dataplane.
-	Dataplane bool
 	// RunsExternalChecks reports whether any server has external_checks enabled. Nil means that none has.
 	RunsExternalChecks func() bool
 }

@@ -7,6 +7,8 @@ import (
 
 func TestIgnoredKeysWarn(t *testing.T) {
 	for key, text := range map[string]string{
+		"connect.enable_dataplane":                    `connect { enable_dataplane = false }`,
+		"peering.mesh_by_default":                     `peering { mesh_by_default = false }`,
 		"dns_config.use_cache":                        `dns_config { use_cache = true }`,
 		"dns_config.cache_max_age":                    `dns_config { cache_max_age = "10s" }`,
 		"feature_gates":                               `feature_gates { bootstrap { "localized-dns" = true consul-ai = false } }`,

@@ -17,17 +17,17 @@ import (
 	"lictor/internal/foundation/problem"
 )
 
-// RegisterDisabled makes every method fail with an error that names the setting. The servers together log one refusal a minute.
-func RegisterDisabled[R grpc.ServiceRegistrar](log *slog.Logger, problems *problem.Tracker, servers ...R) {
+// RegisterRefusals makes every method of a client agent fail with an error that says why. The gRPC servers together log one refusal a minute.
+func RegisterRefusals[R grpc.ServiceRegistrar](log *slog.Logger, problems *problem.Tracker, servers ...R) {
 	refuse := func(_ any, stream grpc.ServerStream) error {
 		var from string
 		if p, ok := peer.FromContext(stream.Context()); ok && p.Addr != nil {
 			from = p.Addr.String()
 		}
-		err := errors.New("connect.enable_dataplane is not in effect on this agent")
+		err := errors.New("this is a client agent")
 		problems.Warn(log, problem.Failure{Code: problem.DataplaneDisabled, Peer: from, Err: err, Every: time.Minute},
-			"refused a call from consul-dataplane or consul-k8s, which need a server with connect.enable_dataplane = true", "from", from)
-		return status.Error(codes.Unimplemented, "consul-dataplane needs a server with connect.enable_dataplane = true")
+			"refused a call from consul-dataplane or consul-k8s, which need a server", "from", from)
+		return status.Error(codes.Unimplemented, "consul-dataplane needs a server, and this is a client agent")
 	}
 	for _, service := range []grpc.ServiceDesc{
 		pbserverdiscovery.ServerDiscoveryService_ServiceDesc, pbdataplane.DataplaneService_ServiceDesc, pbacl.ACLService_ServiceDesc, pbdns.DNSService_ServiceDesc,

@@ -31,17 +31,17 @@ func TestRefusalIsLoggedOnceAMinute(t *testing.T) {
 		var log strings.Builder
 		var plain, secure registeredStreams
 		problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
-		RegisterDisabled(slog.New(slog.NewTextHandler(&log, nil)), problems, &plain, &secure)
+		RegisterRefusals(slog.New(slog.NewTextHandler(&log, nil)), problems, &plain, &secure)
 		for minute := 1; minute <= 2; minute++ {
 			for _, method := range append(plain, secure...) {
 				if err := method.Handler(nil, refusedStream{}); status.Code(err) != codes.Unimplemented {
 					t.Errorf("%s: %v", method.StreamName, err)
 				}
 			}
-			if text := log.String(); strings.Count(text, "level=WARN") != minute || !strings.Contains(text, "connect.enable_dataplane") {
+			if text := log.String(); strings.Count(text, "level=WARN") != minute || !strings.Contains(text, "need a server") {
 				t.Fatalf("the log in minute %d: %q", minute, text)
 			}
-			if got := problems.LastError(problem.DataplaneDisabled); !strings.Contains(got, "connect.enable_dataplane") {
+			if got := problems.LastError(problem.DataplaneDisabled); !strings.Contains(got, "client agent") {
 				t.Errorf("the problem is %q", got)
 			}
 			time.Sleep(time.Minute)

@@ -20,8 +20,7 @@ func (s *Server) newPeering(features *raftstore.FeatureGate) (*peering.Service, 
 	streams := &stream.Manager{Log: s.Raft, Logger: s.Log.With("module", "agent.server.peering"), Problems: s.Problems, Datacenter: dc,
 		Addresses: s.directory.peeringAddresses, Dial: s.DialPeer, Agents: func() peering.Agents { return PeerAgents(s.directory.lan) }}
 	return &peering.Service{Log: s.Raft, Logger: streams.Logger, Enabled: s.Settings.Peering.Enabled, Datacenter: dc, Addresses: s.directory.peeringAddresses,
-		MeshEnabled: s.Settings.Mesh.Connect.Enabled, MeshByDefault: s.Settings.Peering.MeshByDefault,
-		RequireFeature: features.Require, Dialer: streams, Agents: streams.Agents}, streams
+		MeshEnabled: s.Settings.Mesh.Connect.Enabled, RequireFeature: features.Require, Dialer: streams, Agents: streams.Agents}, streams
 }
 
 // PeerAgents says which members of the LAN pool can serve proxies that peers call.

@@ -139,16 +139,8 @@ func TestMigrateCheckOfGatewayFederation(t *testing.T) {
 func TestMigrateCheckTrialImport(t *testing.T) {
 	address := fakeConsulAPI(t, richConsulSnapshot("1.21"), map[string]any{"agent/self": `{}`, "agent/members": `[]`})
 	_, out, _ := invoke("migrate", "check", "-http-addr="+address)
-	const finding = ` .*consul-dataplane.*\n.*connect\.enable_dataplane`
-	if !regexp.MustCompile("BLOCKER"+finding).MatchString(out) || strings.Contains(out, "FederationState") {
-		t.Error(out)
-	}
-	file := filepath.Join(t.TempDir(), "lictor.hcl")
-	if err := os.WriteFile(file, []byte(`data_dir = "data" bind_addr = "127.0.0.1" server = true connect { enable_dataplane = true }`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	_, out, _ = invoke("migrate", "check", "-http-addr="+address, "-config-file="+file)
-	if !regexp.MustCompile("WARNING"+finding).MatchString(out) || regexp.MustCompile("BLOCKER"+finding).MatchString(out) {
+	const finding = ` .*consul-dataplane.*\n.*gRPC port and certificate`
+	if !regexp.MustCompile("WARNING"+finding).MatchString(out) || strings.Contains(out, "FederationState") {
 		t.Error(out)
 	}
 

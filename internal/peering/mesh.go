@@ -12,8 +12,7 @@ import (
 const MeshFeature = "peer-mesh"
 
 // MeshHint is what every message about a peering without mesh traffic advises.
-const MeshHint = "both clusters must turn mesh traffic on, with -mesh on lictor peering generate-token and establish, " +
-	"or with peering.mesh_by_default for a new peering"
+const MeshHint = "both clusters must turn mesh traffic on, with -mesh on lictor peering generate-token and establish"
 
 // IgnoredGatewaysHint explains why a peering does not connect through mesh gateways; see IgnoresGateways.
 const IgnoredGatewaysHint = "PeerThroughMeshGateways is ignored for a peering without mesh traffic; " + MeshHint

@@ -33,7 +33,7 @@ func listenerKinds() []Kind {
 				"If file descriptors are low, raise ulimit -n."},
 		{Code: DataplaneDisabled, OwnLog: LogsFailures,
 			Summary: "refused a call from consul-dataplane or consul-k8s",
-			Advice:  "Point it at the servers, and set connect.enable_dataplane = true on them."},
+			Advice:  "This is a client agent. Point the caller at the servers."},
 		{Code: XDSRefused, OwnLog: LogsFailures,
 			Summary: "refused a proxy's xDS stream",
 			Advice: `After "ACL not found", the token is unknown here, deleted or expired: restart the proxy with another one. ` +

@@ -66,7 +66,7 @@ func (a *testAgent) check(err error) {
 func (a *testAgent) restart() {
 	discard := slog.New(slog.DiscardHandler)
 	proxies := proxystate.NewManager(proxystate.Options{
-		Server: true, Dataplane: true, Views: a.views, Log: discard, Datacenter: "dc1", DefaultToken: func() string { return "" }, Local: a.local,
+		Server: true, Views: a.views, Log: discard, Datacenter: "dc1", DefaultToken: func() string { return "" }, Local: a.local,
 		Leaf: func(ctx context.Context, opts *view.Options, service string) (*ca.Leaf, error) {
 			if opts.MinIndex > 0 || service == "unsigned" {
 				<-ctx.Done()

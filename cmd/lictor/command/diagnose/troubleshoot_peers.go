@@ -35,7 +35,7 @@ func (s *meshSearch) explainPeers(ctx context.Context) {
 		if i := slices.IndexFunc(peerings, func(p peering.Peering) bool { return p.Name == t.peer }); i >= 0 {
 			p = &peerings[i]
 		} else if err == nil {
-			s.note("%s is unreachable: there is no such peering. Create it with lictor peering generate-token and establish; %s", t, peering.MeshHint)
+			s.note("%s is unreachable: there is no such peering. Create it with lictor peering generate-token and establish", t)
 			continue
 		}
 		s.explainPeerTarget(ctx, t, s.targets[t], p)

@@ -21,7 +21,7 @@ type meshSwitch struct{ cli.Optional[bool] }
 func meshFlag(fs *flag.FlagSet) *meshSwitch {
 	m := new(meshSwitch)
 	fs.Var(cli.BoolValue(&m.Optional), "mesh", "Carry service mesh traffic, if the peer turns it on too. "+
-		"Default: the peering's current value, or the servers' peering.mesh_by_default for a new one.")
+		"Default: the peering's current value, or true for a new one if the mesh is enabled.")
 	return m
 }
 

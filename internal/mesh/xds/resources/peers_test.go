@@ -55,7 +55,7 @@ func TestPeerTargetsWithoutMeshPeering(t *testing.T) {
 		s.upstreams = []catalog.Upstream{{DestinationName: "web", DestinationPeer: "east", LocalBindPort: 1}, {DestinationName: "db", LocalBindPort: 2}}
 		snap := s.watch(catalog.ConnectProxy, "")()
 		requireLines(t, snap, "endpoints{cluster_name:failover-target~1~db...,endpoints:[{}]}",
-			`service "web" of peer "east" is unreachable...-mesh...mesh_by_default`)
+			`service "web" of peer "east" is unreachable...-mesh`)
 		if text := renderSet(t, generateRepeatedly(t, snap)); hasLine(text, "{name:web") || hasLine(text, "192.0.2.1") {
 			t.Errorf("the calls for a peer reach a local service:\n%s", text)
 		}

@@ -101,7 +101,7 @@ func (m *podMesh) term() string {
 func (m *podMesh) startServers() *podNetwork {
 	hcl, client := createCertificates(m.b)
 	n, port := &podNetwork{tls: client}, 0
-	m.servers = startCluster(m.b, 3, hcl+"\nconnect { enable_dataplane = true }", func(a *proccluster.Agent) {
+	m.servers = startCluster(m.b, 3, hcl, func(a *proccluster.Agent) {
 		if port == 0 {
 			check(m.b, a.ReservePorts("grpc_tls"))
 			port = a.Ports["grpc_tls"]

@@ -43,7 +43,7 @@ type podCluster struct {
 func startPodCluster(t *testing.T, settings object) *podCluster {
 	c := &podCluster{t: t, Cluster: proccluster.New(t, proccluster.Config{Servers: 3, Token: managementToken, Settings: with(object{
 		"performance": object{"enable_xds_load_balancing": false},
-		"connect":     object{"enabled": true, "enable_dataplane": true},
+		"connect":     object{"enabled": true},
 		"acl":         object{"enabled": true, "default_policy": "deny", "tokens": object{"initial_management": managementToken, "agent": managementToken}},
 	}, settings)})}
 	subnet := subnets.Add(1)

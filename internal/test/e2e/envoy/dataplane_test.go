@@ -24,19 +24,6 @@ func TestDataplaneStaticToken(t *testing.T) {
 	c.requireUnmoved(api, web)
 }
 
-func TestDataplaneIsOffByDefault(t *testing.T) {
-	t.Parallel()
-	c := startPodCluster(t, object{"connect": object{"enabled": true}})
-	static, login := c.register("api", c.Server(0)).withToken(c.newToken("api")), c.register("web", c.Server(0))
-	c.addAuthMethod()
-	login.options.Login = c.login("web", c.issuer)
-	for _, p := range []*pod{static, login} {
-		p.Client = dataplaneclient.Start(t, p.options)
-		c.awaitFailure("connect.enable_dataplane", p)
-	}
-	c.requireLogins()
-}
-
 func TestDataplaneDNS(t *testing.T) {
 	t.Parallel()
 	c := startPodCluster(t, nil)

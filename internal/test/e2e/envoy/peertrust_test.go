@@ -277,7 +277,7 @@ func TestPeerOnlyOneSideOptsIn(t *testing.T) {
 			}
 			return atLeast(int64(len(instances)), 1)
 		})
-		must(t, p.west.WaitLog("peering.mesh_by_default"))
+		must(t, p.west.WaitLog("both clusters must turn mesh traffic on"))
 		p.east.accept(p.west)
 	}
 	awaitAllowed(t, web.dial, allProtocols()...)

@@ -70,7 +70,7 @@ func expectMesh(a *Cluster, acceptor bool, b *Cluster, dialer bool) {
 
 func TestPeerMeshNeedsBothSwitches(t *testing.T) {
 	twoMeshes(t, 1, func(a, b *Cluster) {
-		peerWith(a, meshUnset, b, meshUnset)
+		peerWith(a, meshOff, b, meshOff)
 		expectMesh(a, false, b, false)
 		a.meshToken(meshOn)
 		expectMesh(a, true, b, false)
@@ -87,12 +87,9 @@ func TestPeerMeshNeedsBothSwitches(t *testing.T) {
 	})
 }
 
-func TestPeerMeshByDefaultAffectsOnlyNewPeerings(t *testing.T) {
+func TestOnlyNewPeeringsCarryMeshTrafficByDefault(t *testing.T) {
 	twoMeshes(t, 1, func(a, b *Cluster) {
-		peerWith(a, meshUnset, b, meshUnset)
-		for _, c := range []*Cluster{a, b} {
-			c.Leader().restartWith(`peering { mesh_by_default = true }`)
-		}
+		peerWith(a, meshOff, b, meshOff)
 		peerWith(a, meshUnset, b, meshUnset)
 		expectMesh(a, false, b, false)
 		for _, dialer := range []string{meshUnset, meshOff} {
@@ -106,7 +103,7 @@ func TestPeerMeshByDefaultAffectsOnlyNewPeerings(t *testing.T) {
 
 func TestIgnoredPeerThroughMeshGatewaysIsNamed(t *testing.T) {
 	twoMeshes(t, 1, func(a, b *Cluster) {
-		const hint = "peering.mesh_by_default"
+		const hint = "both clusters must turn mesh traffic on"
 		a.Net.Cut(a.Leader().Addr, b.Leader().Addr)
 		expectHints := func(mesh string, want bool) {
 			reply := b.Leader().Request("POST", "/v1/peering/establish", `{"PeerName": "far", "PeeringToken": "`+a.meshToken(mesh)+`"`+mesh+`}`)
@@ -114,7 +111,7 @@ func TestIgnoredPeerThroughMeshGatewaysIsNamed(t *testing.T) {
 				a.Fatalf("with %q, the acceptor logged the hint: %t, and the dialer returned %s; want the hint: %t", mesh, logged, reply.Body, want)
 			}
 		}
-		expectHints(meshUnset, false)
+		expectHints(meshOff, false)
 		for _, c := range []*Cluster{a, b} {
 			c.atLeader("PUT", "/v1/config", `{"Kind": "mesh", "Peering": {"PeerThroughMeshGateways": true}}`)
 		}
@@ -122,7 +119,7 @@ func TestIgnoredPeerThroughMeshGatewaysIsNamed(t *testing.T) {
 		expectHints(meshOff, true)
 
 		a.Heal()
-		peerWith(a, meshUnset, b, meshUnset)
+		peerWith(a, meshOff, b, meshOff)
 		b.awaitPeering(peering.Active)
 		a.Net.Cut(a.Leader().Addr, b.Leader().Addr)
 		b.awaitPeering(peering.Failing)
@@ -143,7 +140,7 @@ func TestPeerMeshEndsWithItsPeering(t *testing.T) {
 					c.Errorf("the rows %s or a virtual IP remain", rows)
 				}
 			}
-			peerWith(a, meshUnset, b, meshUnset)
+			peerWith(a, meshOff, b, meshOff)
 			expectMesh(a, false, b, false)
 		}
 	})
