@@ -47,6 +47,13 @@ func startNotes() []Note {
 		{ID: "refused-files", Area: agents, When: Before, Impact: Blocking, onlyUpgrade: true, applies: inFiles(refusesNothing),
 			Text: "If a file is in UTF-16 without a byte order mark, or `snapshot_agent` has only an Azure or Google destination, the agent no longer starts. " +
 				"Save the file as UTF-8, and remove the block, which never took a backup."},
+		{ID: "kubernetes-manifest", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true,
+			Text: "If you use `dist/kubernetes.yaml` or the chart's `secrets.configSecret`, render [the chart](docs/operations/kubernetes.md#secrets) " +
+				"with `secrets.existingSecret` instead. Put the cluster's gossip key, management token and recovery token in that Secret, " +
+				"and keep the release name and `tls.enabled=false` if the servers have no TLS."},
+		{ID: "chart-host-path", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true,
+			Text: "If the chart runs client agents where host paths or init containers that run as root are forbidden, set `client.dataHostPath=\"\"`. " +
+				"Otherwise leave it at `auto`, which `--reuse-values` does not select. This upgrade still deletes registrations that were not on a host path."},
 		{ID: "finalization", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true, applies: awaitsFinalization,
 			Text: "If `lictor operator upgrade status` shows that the datacenter is not finalized, its first new leader finalizes it. " +
 				"A secondary datacenter can then move to the primary's CA root. To choose the moment, run `lictor operator upgrade finalize` first."},
@@ -80,6 +87,9 @@ func aclNotes() []Note {
 				"Rewrite the rule."},
 		{ID: "transaction-deletes", Area: acls, When: Before, Impact: Breaking, onlyUpgrade: true, applies: ifACLs,
 			Text: "If a transaction deletes a service or its check with only `node:write`, give that token `service:write`."},
+		{ID: "rollback-dns", Area: acls, When: After, onlyUpgrade: true,
+			Text: "If a host enrolls in place under 0.13.0, set its `acl.tokens.dns` before you roll it back. " +
+				"0.12.0 would give its DNS a token that reads all services."},
 		{ID: "auth-method-secrets", Area: acls, When: After, applies: ifAuthMethods,
 			Text: "If Terraform manages auth methods, run its plans with `acl:write`. Other tokens read their secrets as `<hidden>`."},
 	}
@@ -134,6 +144,17 @@ func meshNotes() []Note {
 		{ID: "ipv6-redirect", Area: mesh, When: Before, Impact: Breaking, applies: ifProxies(catalog.ConnectProxy),
 			Text: "If other hosts reach a service's own port over IPv6, add `-exclude-inbound-port` to its `connect redirect-traffic`. " +
 				"The command now closes that port."},
+		{ID: "peering-mesh", Area: mesh, When: Before, Impact: Breaking, onlyUpgrade: true,
+			Text: "If you create peerings only for discovery, pass `-mesh=false`, or `\"Mesh\": false` in the API. " +
+				"Under default allow, a new peer can otherwise call every exported service. `peering list` then also has a column `Mesh`."},
+		{ID: "expose-hosts", Area: mesh, When: Before, Impact: Breaking, onlyUpgrade: true,
+			Text: "If a script runs `connect expose` more than once for a service, name all of its hosts in each call."},
+		{ID: "new-secondary", Area: mesh, When: Before, Impact: Breaking, onlyUpgrade: true,
+			Text: "If you create a secondary datacenter, connect it to the primary and set its replication token before you start its proxies " +
+				"and `auto_encrypt` clients. They get no certificates until then."},
+		{ID: "dataplane-methods", Area: mesh, When: Before, onlyUpgrade: true,
+			Text: "If hosts that must not log in or query DNS can reach a server's gRPC port, close it to them. " +
+				"It now serves consul-dataplane, even with `connect.enable_dataplane = false`."},
 		{ID: "envoy-metrics", Area: mesh, When: Before, applies: ifProxies(catalog.ConnectProxy, catalog.TerminatingGateway),
 			Text: "If you alert on Envoy's metrics for denied calls, add their new names. " +
 				"A denied TCP caller counts in `ssl.fail_verify_san`, and no longer reaches an external authorizer. " +
