@@ -49,7 +49,7 @@ func (d *Duration) UnmarshalText(text []byte) error {
 	}
 	v, err := time.ParseDuration(string(text))
 	if err != nil {
-		return err
+		return fmt.Errorf("invalid duration %.64q: use a number with the unit ms, s, m or h, such as 90s or 720h", text)
 	}
 	*d = Duration(v)
 	return nil

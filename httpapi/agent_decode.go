@@ -12,8 +12,8 @@ import (
 
 // decodeService decodes the body of /v1/agent/service/register. readOnly has the read-only fields that were sent, by normalized key.
 func decodeService(r *http.Request) (d *catalog.ServiceDefinition, readOnly map[string]any, err error) {
-	type Alias catalog.ServiceDefinition // Consul's error texts contain this type name
-	body := struct{ *Alias }{&Alias{}}
+	type Alias catalog.ServiceDefinition // without its methods
+	var body Alias
 	sent, err := decodeDefinition(r, &body, reflect.TypeFor[Alias]())
 	if err != nil {
 		return nil, nil, err
@@ -25,17 +25,17 @@ func decodeService(r *http.Request) (d *catalog.ServiceDefinition, readOnly map[
 			readOnly[key] = value
 		}
 	}
-	return (*catalog.ServiceDefinition)(body.Alias), readOnly, nil
+	return (*catalog.ServiceDefinition)(&body), readOnly, nil
 }
 
 // decodeCheck decodes the body of /v1/agent/check/register.
 func decodeCheck(r *http.Request) (*catalog.CheckDefinition, error) {
-	type Alias catalog.CheckDefinition // Consul's error texts contain this type name
-	body := struct{ *Alias }{&Alias{}}
+	type Alias catalog.CheckDefinition // without its methods
+	var body Alias
 	if _, err := decodeDefinition(r, &body, reflect.TypeFor[Alias]()); err != nil {
 		return nil, err
 	}
-	return (*catalog.CheckDefinition)(body.Alias), nil
+	return (*catalog.CheckDefinition)(&body), nil
 }
 
 // decodeDefinition decodes a service or check definition of type t into body. Keys are case-insensitive and may be in snake_case,
@@ -43,7 +43,7 @@ func decodeCheck(r *http.Request) (*catalog.CheckDefinition, error) {
 // It also returns the object with the keys that were sent.
 func decodeDefinition(r *http.Request, body any, t reflect.Type) (map[string]any, error) {
 	var raw json.RawMessage
-	if err := decode(r, &raw, nil); err != nil {
+	if err := decode(r, &raw); err != nil {
 		return nil, err
 	}
 	tree := json.NewDecoder(bytes.NewReader(raw))
@@ -62,7 +62,7 @@ func decodeDefinition(r *http.Request, body any, t reflect.Type) (map[string]any
 	strict := json.NewDecoder(bytes.NewReader(renamed))
 	strict.DisallowUnknownFields()
 	if err := strict.Decode(body); err != nil {
-		return nil, badRequest("Request decode failed: " + err.Error())
+		return nil, badRequest("Request decode failed: " + decodeErrorText(err))
 	}
 	sent, _ := value.(map[string]any)
 	return sent, nil

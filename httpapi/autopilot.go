@@ -50,7 +50,7 @@ func decodeAutopilotConfig(r *http.Request, into *autopilot.Config) error {
 	case err != nil && limited.N <= 0:
 		return bodyTooLarge()
 	case err != nil:
-		return badRequest("Error parsing autopilot config: " + decodeErrorText(err, map[string]string{"AutopilotConfig": "AutopilotConfiguration"}))
+		return badRequest("Error parsing autopilot config: " + decodeErrorText(err))
 	}
 	return nil
 }

@@ -90,9 +90,9 @@ func TestOperatorErrors(t *testing.T) {
 	const configPath, keyring = "/v1/operator/autopilot/configuration", "/v1/operator/keyring"
 	for _, x := range []struct{ method, path, body, text string }{
 		{"PUT", configPath, "{bad", "Error parsing autopilot config: invalid character 'b' looking for beginning of object key string"},
-		{"PUT", configPath, `{"LastContactThreshold": "abc"}`, `Error parsing autopilot config: time: invalid duration "abc"`},
-		{"PUT", configPath, `{"LastContactThreshold": ""}`, `Error parsing autopilot config: time: invalid duration ""`},
-		{"PUT", configPath, `{"ServerStabilizationTime": ""}`, `Error parsing autopilot config: time: invalid duration ""`},
+		{"PUT", configPath, `{"LastContactThreshold": "abc"}`, `Error parsing autopilot config: invalid duration "abc": use a number with the unit ms, s, m or h, such as 90s or 720h`},
+		{"PUT", configPath, `{"LastContactThreshold": ""}`, `Error parsing autopilot config: invalid duration ""`},
+		{"PUT", configPath, `{"ServerStabilizationTime": ""}`, `Error parsing autopilot config: invalid duration ""`},
 		{"PUT", configPath, `{"Foo": 1}`, `Error parsing autopilot config: json: unknown field "Foo"`},
 		{"PUT", configPath + "?cas=x", "{}", `Error parsing cas value: strconv.ParseUint: parsing "x": invalid syntax`},
 		{"GET", keyring + "?relay-factor=6", "", "Invalid relay-factor: Relay factor must be in range: [0, 5]"},

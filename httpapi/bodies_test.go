@@ -106,9 +106,9 @@ func TestEveryClientFieldIsAccepted(t *testing.T) {
 	_, _, serviceErr := decodeService(request(new(api.AgentServiceRegistration)))
 	_, checkErr := decodeCheck(request(new(api.AgentCheckRegistration)))
 	for name, err := range map[string]error{
-		"register":   s.decodeRequest(request(new(api.CatalogRegistration)), new(catalog.Register), nil),
-		"deregister": s.decodeRequest(request(new(api.CatalogDeregistration)), new(catalog.Deregister), nil),
-		"query":      decode(request(new(api.PreparedQueryDefinition)), new(preparedquery.Query), nil),
+		"register":   s.decodeRequest(request(new(api.CatalogRegistration)), new(catalog.Register)),
+		"deregister": s.decodeRequest(request(new(api.CatalogDeregistration)), new(catalog.Deregister)),
+		"query":      decode(request(new(api.PreparedQueryDefinition)), new(preparedquery.Query)),
 		"autopilot":  decodeAutopilotConfig(request(new(api.AutopilotConfiguration)), new(autopilot.Config)),
 		"txn":        s.unmarshalIgnoring([]byte(full(new(api.TxnOps))), new(txn.Ops), ignoredInTxn),
 		"service":    serviceErr,

@@ -201,11 +201,11 @@ func TestCatalogErrors(t *testing.T) {
 	}{
 		{"PUT", "/v1/catalog/register", `{bad`, 400, "Request decode failed: invalid character 'b' looking for beginning of object key string"},
 		{"PUT", "/v1/catalog/register", ``, 400, "Request decode failed: EOF"},
-		{"PUT", "/v1/catalog/register", `[]`, 400, "Request decode failed: json: cannot unmarshal array into Go value of type structs.RegisterRequest"},
+		{"PUT", "/v1/catalog/register", `[]`, 400, "Request decode failed: unexpected JSON array in the body: expected an object"},
 		{"PUT", "/v1/catalog/register", `{"Unknown": 1}`, 400, `Request decode failed: json: unknown field "Unknown"`},
-		{"PUT", "/v1/catalog/register", `{"Service": {"Port": "80"}}`, 400, "Request decode failed: json: cannot unmarshal string into Go struct field NodeService.Service.Port of type int"},
-		{"PUT", "/v1/catalog/register", `{"Service": 1}`, 400, "Request decode failed: json: cannot unmarshal number into Go struct field RegisterRequest.Service of type structs.NodeService"},
-		{"PUT", "/v1/catalog/register", `{"Check": {"Definition": []}}`, 400, "Request decode failed: json: cannot unmarshal array into Go struct field HealthCheck.Check.Definition of type structs.HealthCheckDefinition"},
+		{"PUT", "/v1/catalog/register", `{"Service": {"Port": "80"}}`, 400, "Request decode failed: unexpected JSON string in Service.Port: expected a whole number of 64 bits"},
+		{"PUT", "/v1/catalog/register", `{"Service": 1}`, 400, "Request decode failed: unexpected JSON number in Service: expected an object"},
+		{"PUT", "/v1/catalog/register", `{"Check": {"Definition": []}}`, 400, "Request decode failed: unexpected JSON array in Check.Definition: expected an object"},
 		{"PUT", "/v1/catalog/register", `{"Node": "n", "Address": "a", "Datacenter": "dc9"}`, 500, "No path to datacenter"},
 		{"PUT", "/v1/catalog/register", `{"Node": "n", "Address": "a", "Datacenter": "dc9", "Check": {"Name": "c", "Definition": {"HTTP": "http://h/", "Own": 1}}}`, 500, "No path to datacenter"},
 		{"PUT", "/v1/catalog/register", `{"Notes": "` + strings.Repeat("x", maxBody) + `"}`, 413, "Request body too large, max size: 4194304 bytes"},
@@ -396,7 +396,7 @@ func FuzzRegister(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body string) {
 		var r catalog.Register
-		if err := decode(httptest.NewRequest(http.MethodPut, "/", strings.NewReader(body)), &r, catalogTypeNames); err != nil {
+		if err := decode(httptest.NewRequest(http.MethodPut, "/", strings.NewReader(body)), &r); err != nil {
 			return
 		}
 		log, err := state.NewLocal(1, catalog.Tables()...)

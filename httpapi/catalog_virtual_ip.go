@@ -15,7 +15,7 @@ type peeredServiceName struct {
 // setVirtualIPs handles PUT /v1/internal/service-virtual-ip.
 func (h catalogHandler) setVirtualIPs(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var body virtualIPRequest
-	if err := decode(r, &body, nil); err != nil {
+	if err := decode(r, &body); err != nil {
 		return nil, err
 	}
 	if body.Service == "" {

@@ -44,7 +44,7 @@ func decodeForm(r *http.Request) (configentry.Form, error) {
 	case err != nil && limited.N <= 0:
 		return nil, bodyTooLarge()
 	case err != nil:
-		return nil, badRequest("Request decoding failed: " + decodeErrorText(err, nil))
+		return nil, badRequest("Request decoding failed: " + decodeErrorText(err))
 	}
 	return form, nil
 }

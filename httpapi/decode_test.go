@@ -51,7 +51,7 @@ func TestBodiesWithAByteOrderMarkAreRead(t *testing.T) {
 			return httptest.NewRequest("PUT", "/", strings.NewReader(encode(body)))
 		}
 		var streamed, buffered struct{ Name string }
-		err := errors.Join(decode(request(text), &streamed, nil), s.decodeRequest(request(text), &buffered, nil))
+		err := errors.Join(decode(request(text), &streamed), s.decodeRequest(request(text), &buffered))
 		if err != nil || streamed.Name != "cart" || buffered.Name != "cart" {
 			t.Errorf("got %v and %v, %v", streamed, buffered, err)
 		}
@@ -76,14 +76,13 @@ func TestKeysAndRulesInALegacyEncodingAreRefused(t *testing.T) {
 	}
 }
 
-// sameResponse reports whether a response has the wanted text. Where that is Go's own description of a field with a wrong value,
-// which differs between its versions, the response needs only the same prefix and the field's name or the cause.
+// sameResponse reports whether a response has the wanted text. Before an error about base64, versions of Go add different words.
 func sameResponse(got, want string) bool {
-	m := regexp.MustCompile(`^(.*: )(?:json: cannot unmarshal \w+ into Go struct field \S*(\.\w+)( of type \S+)|(illegal base64.*))$`).FindStringSubmatch(want)
+	m := regexp.MustCompile(`^(.*: )(illegal base64.*)$`).FindStringSubmatch(want)
 	if m == nil {
 		return got == want
 	}
-	return strings.HasPrefix(got, m[1]) && strings.Contains(got, m[2]) && strings.HasSuffix(got, m[3]+m[4])
+	return strings.HasPrefix(got, m[1]) && strings.HasSuffix(got, m[2])
 }
 
 func TestDecodingErrorsNameTheField(t *testing.T) {
@@ -97,7 +96,7 @@ func TestDecodingErrorsNameTheField(t *testing.T) {
 	} {
 		w := httptest.NewRecorder()
 		s.ServeHTTP(w, httptest.NewRequest("PUT", c.path, strings.NewReader(c.body)))
-		if w.Code != 400 || !strings.Contains(w.Body.String(), "."+c.field+" of type") {
+		if w.Code != 400 || !strings.Contains(w.Body.String(), c.field+": expected") {
 			t.Errorf("%s: %d %s", c.body, w.Code, w.Body)
 		}
 	}

@@ -6,8 +6,7 @@ import (
 	"lictor/catalog"
 )
 
-// errEmptyDuration has the text of time.ParseDuration's error, as in Consul.
-var errEmptyDuration = errors.New(`time: invalid duration ""`)
+var errEmptyDuration = errors.New(`invalid duration ""`)
 
 // A nonEmptyDuration decodes like catalog.Duration, but rejects "". It is for fields whose default is not zero, where an unset
 // variable in a script would otherwise turn a safeguard off.

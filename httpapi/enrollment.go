@@ -16,7 +16,7 @@ type enrollmentHandler struct{ *Server }
 // callWithBody sends an RPC whose arguments are the request's JSON body.
 func callWithBody[A, R any](s *Server, r *http.Request, m rpc.Method[A, R]) (any, error) {
 	var args A
-	if err := decode(r, &args, nil); err != nil {
+	if err := decode(r, &args); err != nil {
 		return nil, err
 	}
 	return call(s, r, m, &args)

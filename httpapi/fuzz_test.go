@@ -38,7 +38,7 @@ func FuzzBodies(f *testing.F) {
 			d.Validate()
 		}
 		var register catalog.Register
-		decode(fuzzRequest("PUT", "/", body), &register, nil)
+		decode(fuzzRequest("PUT", "/", body), &register)
 		decodeSession(fuzzRequest("PUT", "/", body), &session.Session{})
 		if ops, err := (txnHandler{s}).decodeOps(fuzzRequest("PUT", "/", body)); err == nil {
 			ops.ReadOnly()

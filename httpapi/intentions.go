@@ -34,7 +34,7 @@ func decodeIntention(r *http.Request) (*configentry.Intention, error) {
 	case err != nil && limited.N <= 0:
 		return nil, bodyTooLarge()
 	case err != nil:
-		return nil, fmt.Errorf("Failed to decode request body: %s", decodeErrorText(err, nil))
+		return nil, fmt.Errorf("Failed to decode request body: %s", decodeErrorText(err))
 	}
 	tenancy.SourceNS, tenancy.DestinationNS = "", "" // checked by configentry.Legacy, or replaced by those in the URL
 	if err := tenancy.Validate(); err != nil {

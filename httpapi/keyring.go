@@ -47,7 +47,7 @@ type keyringBody struct{ Key string }
 
 func (h keyringHandler) modify(w http.ResponseWriter, r *http.Request, op gossip.KeyringOperation) (any, error) {
 	var body keyringBody
-	if err := h.decodeRequest(r, &body, nil); err != nil {
+	if err := h.decodeRequest(r, &body); err != nil {
 		return nil, err
 	}
 	args := gossip.KeyringRequest{Operation: op, Key: body.Key}

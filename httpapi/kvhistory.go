@@ -111,7 +111,7 @@ func (h kvHistoryHandler) enable(_ http.ResponseWriter, r *http.Request) (any, e
 	prefix := strings.TrimPrefix(r.URL.Path, "/v1/kv-history/settings/")
 	setting := &revision.Setting{Prefix: prefix}
 	if r.ContentLength != 0 {
-		if err := decode(r, setting, nil); err != nil {
+		if err := decode(r, setting); err != nil {
 			return nil, err
 		}
 	}

@@ -34,7 +34,7 @@ func (h operatorHandler) quotaGet(_ http.ResponseWriter, r *http.Request) (any, 
 // quotaSet handles PUT /v1/operator/quota/NAME. It ignores the fields that a read adds, so that a response can be edited and sent back.
 func (h operatorHandler) quotaSet(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var body quota.Status
-	if err := decode(r, &body, nil); err != nil {
+	if err := decode(r, &body); err != nil {
 		return nil, err
 	}
 	if body.Name != "" && body.Name != quotaName(r) {

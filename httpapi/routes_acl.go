@@ -124,7 +124,8 @@ func aclRoutes(s *Server) []route {
 			Summary:    "Read a policy.",
 			Permission: "`acl:read`.",
 			Features:   spec.Read,
-			Response:   aclstore.Policy{},
+			Params:     []spec.Param{spec.Flag("warnings", "Also list the rules that are invalid or have no effect.")},
+			Response:   reviewedPolicy{},
 		}), bind(put, h.policyUpdate, spec.Operation{
 			Path:       "{id}",
 			Summary:    "Replace a policy.",

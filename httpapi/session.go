@@ -46,7 +46,7 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	if r.ContentLength > maxBody {
 		return bodyTooLarge()
 	}
-	type Alias session.Session // drops the methods; Consul's error texts contain this type name
+	type Alias session.Session // drops the methods
 	fields := struct {
 		Checks    []string
 		LockDelay *lockDelay
@@ -64,7 +64,7 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	case errors.Is(err, io.EOF): // no body
 		return nil
 	case err != nil:
-		return badRequest("Request decode failed: " + decodeErrorText(err, nil))
+		return badRequest("Request decode failed: " + strings.Replace(decodeErrorText(err), " in Alias.", " in ", 1))
 	}
 	if fields.LockDelay != nil {
 		into.LockDelay = time.Duration(*fields.LockDelay)

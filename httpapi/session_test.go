@@ -107,9 +107,9 @@ func TestSessionResponses(t *testing.T) {
 		status             int
 		want               string
 	}{
-		{"PUT", "/v1/session/create", `{"TTL": 10}`, 400, "Request decode failed: json: cannot unmarshal number into Go struct field .Alias.TTL of type string"},
-		{"PUT", "/v1/session/create", `{"LockDelay": "x"}`, 400, `Request decode failed: time: invalid duration "x"`},
-		{"PUT", "/v1/session/create", `{"LockDelay": ""}`, 400, `Request decode failed: time: invalid duration ""`},
+		{"PUT", "/v1/session/create", `{"TTL": 10}`, 400, "Request decode failed: unexpected JSON number in TTL: expected a string"},
+		{"PUT", "/v1/session/create", `{"LockDelay": "x"}`, 400, `Request decode failed: invalid duration "x": use a number with the unit ms, s, m or h, such as 90s or 720h`},
+		{"PUT", "/v1/session/create", `{"LockDelay": ""}`, 400, `Request decode failed: invalid duration ""`},
 		{"PUT", "/v1/session/create", `{"TTL": "1s"}`, 500, "Invalid Session TTL '1000000000', must be between [10s=24h0m0s]"},
 		{"PUT", "/v1/session/create", `{"Node": "n2"}`, 500, "apply failed: Missing node registration"},
 		{"PUT", "/v1/session/destroy/", ``, 400, "Missing session"},
@@ -143,7 +143,7 @@ func TestTransactionResponses(t *testing.T) {
 	}{
 		{``, 400, "Failed to parse body: EOF"},
 		{`{bad`, 400, "Failed to parse body: invalid character 'b' looking for beginning of object key string"},
-		{`{}`, 400, "Failed to parse body: json: cannot unmarshal object into Go value of type api.TxnOps"},
+		{`{}`, 400, "Failed to parse body: unexpected JSON object in the body: expected an array"},
 		{`[{"KV":{"Verb":"set","Key":"v","Value":"not base64!"}}]`, 400, "Failed to parse body: illegal base64 data at input byte 3"},
 		{`[` + many + `]`, 413, "Transaction contains too many operations (129 > 128)"},
 		{`[{"KV":{"Verb":"set","Key":"k","Value":"dg=="}}]`, 200,

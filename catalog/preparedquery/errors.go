@@ -9,7 +9,7 @@ import (
 	"lictor/internal/rpc"
 )
 
-// A commandError means that a command was rejected because of the stored state, and changed nothing. Its text matches Consul's.
+// A commandError means that a command was rejected because of the stored state, and changed nothing.
 type commandError struct{ text string }
 
 func (r *commandError) Error() string { return r.text }
@@ -18,11 +18,11 @@ func commandErrorf(format string, args ...any) error {
 	return &commandError{fmt.Sprintf(format, args...)}
 }
 
-// wrapCommandError adds Consul's prefix to a commandError, and returns other errors unchanged.
+// wrapCommandError gives a commandError its RPC code, and returns other errors unchanged.
 func wrapCommandError(err error) error {
 	var cmdErr *commandError
 	if errors.As(err, &cmdErr) {
-		return rpc.Errorf(rpc.Internal, "raft apply failed: %v", err)
+		return rpc.Errorf(rpc.Internal, "Invalid prepared query: %v", err)
 	}
 	return err
 }

@@ -48,7 +48,7 @@ func TestNamesAreUnique(t *testing.T) {
 		} else {
 			_, err = k.Update(t.Context(), acl.AllowAll(), &Set{Query: c.query})
 		}
-		if err == nil || !strings.Contains(err.Error(), "raft apply failed: "+c.want) {
+		if err == nil || !strings.Contains(err.Error(), "Invalid prepared query: "+c.want) {
 			t.Errorf("%+v: got %v, want %s", c.query, err, c.want)
 		}
 	}

@@ -57,8 +57,9 @@ type ListedNode struct {
 // A ServicePage is one page of the service summaries.
 type ServicePage struct {
 	PageCounts
-	AllKinds      int // services before the selection by kind, which Total follows
-	InstanceCount int // of the services that Total counts
+	AllKinds      int            // services before the selection by kind, which Total follows
+	InstanceCount int            // of the services that Total counts
+	Health        map[string]int // those instances by status
 	Services      []*ListedService
 }
 

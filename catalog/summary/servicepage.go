@@ -25,19 +25,33 @@ func PageServices(w *fairqueue.Work, all []*ListedService, kinds string, q *Page
 	}
 	page.AllKinds = len(all)
 	var rows []*ListedService
+	var instances healthTally
 	for _, s := range all {
 		w.Count(fairqueue.LookupCost * len(wanted))
 		if slices.ContainsFunc(wanted, s.hasKind) {
 			rows = append(rows, s)
 			page.InstanceCount += s.InstanceCount
+			instances.addInstances(s.InstanceHealth)
 		}
 	}
+	page.Health = instances.byName()
 	page.Services, page.PageCounts, err = servicePager.page(w, rows, q)
 	for i, s := range page.Services {
 		page.Services[i] = new(*s)
 		page.Services[i].Nodes = nil // Consul servers ignore OmitNodes
 	}
 	return page, err
+}
+
+func (t *healthTally) addInstances(h *InstanceHealth) {
+	if h == nil {
+		return
+	}
+	t[critical] += h.Critical
+	t[warning] += h.Warning
+	t[maintenance] += h.Maintenance
+	t[passing] += h.Passing
+	t[unchecked] += h.Unchecked
 }
 
 func (s *ListedService) hasKind(kind string) bool {

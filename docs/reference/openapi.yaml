@@ -545,6 +545,13 @@ paths:
           name: id
           required: true
           schema: {type: string}
+        - allowEmptyValue: true
+          description: Also list the rules that are invalid or have no effect.
+          in: query
+          name: warnings
+          schema:
+            enum: ["", "true"]
+            type: string
         - {$ref: '#/components/parameters/index'}
         - {$ref: '#/components/parameters/wait'}
         - {$ref: '#/components/parameters/stale'}
@@ -555,7 +562,7 @@ paths:
         "200":
           content:
             application/json:
-              schema: {$ref: '#/components/schemas/ACLPolicy'}
+              schema: {$ref: '#/components/schemas/ReviewedPolicy'}
           description: Success.
           headers:
             X-Consul-Index: {$ref: '#/components/headers/Index'}
@@ -10063,6 +10070,26 @@ components:
           description: '`primary` for ACLs, config entries and the mesh CA, or `kv`'
           type: string
       type: object
+    ReviewedPolicy:
+      properties:
+        CreateIndex: {format: int64, type: integer}
+        Datacenters:
+          description: empty means all datacenters
+          items: {type: string}
+          type: array
+        Description: {type: string}
+        Hash:
+          format: byte
+          type: [string, "null"]
+        ID: {type: string}
+        ModifyIndex: {format: int64, type: integer}
+        Name: {type: string}
+        Rules: {type: string}
+        Warnings:
+          description: only with ?warnings
+          items: {type: string}
+          type: array
+      type: object
     SamenessGroupEntry:
       properties:
         CreateIndex: {format: int64, type: integer}
@@ -10618,6 +10645,10 @@ components:
           description: services before the selection by kind, which Total follows
           format: int64
           type: integer
+        Health:
+          additionalProperties: {format: int64, type: integer}
+          description: those instances by status
+          type: [object, "null"]
         InstanceCount:
           description: of the services that Total counts
           format: int64

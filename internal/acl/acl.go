@@ -122,7 +122,7 @@ func DenyAll() Authorizer { return denyAll{} }
 
 // Known reports whether the resource exists and supports the access type.
 func Known(resource Resource, access Access) bool {
-	if !unnamed[resource] && named[resource].rule == "" && resource != Intention {
+	if !unnamed[resource] && !named[resource] && resource != Intention {
 		return false
 	}
 	return access == Read || access == Write || resource == Key && (access == List || access == WritePrefix)

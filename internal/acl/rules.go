@@ -43,16 +43,8 @@ func (l Level) grants(access Access) bool {
 	return l == LevelWrite
 }
 
-// named lists the resources whose rules take a name, with the type and field names used in Consul's error messages.
-var named = map[Resource]struct{ rule, name, rest string }{
-	Agent:   {"AgentRule", "Node", ""},
-	Event:   {"EventRule", "Event", ""},
-	Key:     {"KeyRule", "Prefix", ", EnterpriseRule:acl.EnterpriseRule{}"},
-	Node:    {"NodeRule", "Name", ", EnterpriseRule:acl.EnterpriseRule{}"},
-	Query:   {"PreparedQueryRule", "Prefix", ""},
-	Service: {"ServiceRule", "Name", ", EnterpriseRule:acl.EnterpriseRule{}"},
-	Session: {"SessionRule", "Node", ""},
-}
+// named lists the resources whose rules take a name.
+var named = map[Resource]bool{Agent: true, Event: true, Key: true, Node: true, Query: true, Service: true, Session: true}
 
 // unnamed lists the resources whose rules take no name.
 var unnamed = map[Resource]bool{ACL: true, Keyring: true, Mesh: true, Operator: true, Peering: true}

@@ -82,13 +82,13 @@ func TestDefaults(t *testing.T) {
 func TestInvalidRulesAreRejected(t *testing.T) {
 	for _, c := range []struct{ rules, text string }{
 		{`key "a" { policy`, "Failed to parse ACL rules: At 1:18: key 'policy' expected start of object ('{') or assignment ('=')"},
-		{`key "a" { policy = "list-all" }`, `Invalid key policy: &acl.KeyRule{Prefix:"a", Policy:"list-all", EnterpriseRule:acl.EnterpriseRule{}}`},
-		{`key "a" { }`, `Invalid key policy: &acl.KeyRule{Prefix:"a", Policy:"", EnterpriseRule:acl.EnterpriseRule{}}`},
+		{`key "a" { policy = "list-all" }`, `Invalid key policy: "list-all" in the rule for "a": use read, list, write or deny`},
+		{`key "a" { }`, `Invalid key policy: "" in the rule for "a"`},
 		{`key "a" { policy = "read" policy = "write" }`, `the argument "policy" was already set; each argument can only be defined once`},
 		{`operator = "read" operator = "write"`, `the argument "operator" was already set`},
 		{`operator = "maybe"`, `Invalid operator policy: "maybe"`},
-		{`node "n" { policy = "list" }`, `Invalid node policy: &acl.NodeRule{Name:"n", Policy:"list"`},
-		{`service "a" { policy = "read" intentions = "odd" }`, `Invalid service intentions policy: &acl.ServiceRule{Name:"a", Policy:"read", Intentions:"odd", EnterpriseRule:acl.EnterpriseRule{}}`},
+		{`node "n" { policy = "list" }`, `Invalid node policy: "list" in the rule for "n": use read, write or deny`},
+		{`service "a" { policy = "read" intentions = "odd" }`, `Invalid service intentions policy: "odd" in the rule for "a"`},
 		{`key = "read"`, `key takes a name and a block`},
 		{`acl "x" { policy = "read" }`, `acl must be one of`},
 		{strings.Repeat("{", 100000), "nested more than 16 deep"},

@@ -55,7 +55,7 @@ func decodeToken(text string) (*token, error) {
 	}
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("failed to decode token: %w", err)
+		return nil, errors.New("failed to decode token: it is incomplete or not a peering token; copy it again from the other cluster")
 	case len(t.ServerAddresses)+len(t.ManualServerAddresses) == 0:
 		return nil, errors.New("peering token server addresses value is empty")
 	case t.Protocol == "":

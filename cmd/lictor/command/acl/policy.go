@@ -36,11 +36,7 @@ func NewPolicyCreate(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 // printPolicy prints a policy and warns about its rules. The JSON output always includes Datacenters.
 func (a *command) printPolicy(p *aclstore.Policy) error {
-	warnings := acl.RuleWarnings(p.Rules)
-	if _, err := acl.ParseRules(p.Rules); err != nil {
-		warnings = append(warnings, err.Error())
-	}
-	for _, warning := range warnings {
+	for _, warning := range acl.StoredRuleWarnings(p.Rules) {
 		a.Console.Warnf("Warning: policy %q: %s\n", p.Name, warning)
 	}
 	shown := struct {

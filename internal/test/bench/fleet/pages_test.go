@@ -18,7 +18,8 @@ func (d *datacenter) uiPages() (ops []operation) {
 		latest += "&on=" + nodeName(n)
 	}
 	for _, page := range [][]string{
-		{"overview", "/v1/internal/ui/catalog-overview?totals", "/v1/watch?checks=critical&checks=warning&service-checks=consul-snapshot",
+		{"overview", "/v1/internal/ui/nodes/page?limit=1", "/v1/internal/ui/services/page?limit=1",
+			"/v1/watch?checks=critical&checks=warning&service-checks=consul-snapshot",
 			"/v1/health/history?limit=100", "/v1/health/history?latest&failing&filter=To+!%3D+passing", "/v1/operator/autopilot/state",
 			"/v1/operator/raft/configuration?stale", "/v1/operator/server-checks", "/v1/operator/verify", "/v1/agent/metrics", "/v1/agent/security"},
 		{"services", "/v1/internal/ui/services/page"},
