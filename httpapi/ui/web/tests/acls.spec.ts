@@ -53,7 +53,6 @@ test('policies and roles', async ({ page, open, agent }) => {
   const { button, field, follow, edit, create, clone, remove } = controls(page);
   const read = (name: string) => agent.api<Policy>('GET', `/v1/acl/policy/name/${name}`);
   await open('/ui/dc1/acls/policies/create');
-  await expect(page.getByText('Misspelled rules')).toContainText('lictor acl policy read');
   await field('Name').fill('acls-app');
   await field('Datacenters').fill('dc1, dc2');
   await edit('Rules', 'operator = "maybe"');

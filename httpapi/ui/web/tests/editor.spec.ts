@@ -16,6 +16,7 @@ test('edits preserve line endings and a BOM', () => {
       ],
       '\ufeffa\r\nx\r\nb\ny\nc\rd',
     ],
+    [{ from: 5, insert: '\nz' }, '\ufeffa\r\nb\nc\nz\rd'],
     [{ from: 0, to: 4 }, '\ufeffc\rd'],
     [{ from: 0, to: 7, insert: 'x\ny' }, '\ufeffx\r\ny'],
   ];

@@ -5,14 +5,11 @@ const key = 'é,"flags": 1';
 const file = `[\n{"key": ${JSON.stringify(key)}, "flags": 9007199254740993, "value": "YQ=="}\n]`;
 
 test('import reads the forms in which users save an export', () => {
-  const texts = [file, `\uFEFF${file}`, `\r\n${file}\r\n`, file.slice(1, -1), file.replace('"key"', '"Key"')];
-  for (const text of texts)
-    for (const bytes of [Buffer.from(text), Buffer.from(text, 'utf16le'), Buffer.from(text, 'utf16le').swap16()])
-      expect(parseExport(bytes)).toEqual([{ key, content: { Value: 'YQ==', Flags: '9007199254740993', TTL: '' } }]);
+  for (const text of [file, `\r\n${file}\r\n`, file.slice(1, -1), file.replace('"key"', '"Key"')])
+    expect(parseExport(text)).toEqual([{ key, content: { Value: 'YQ==', Flags: '9007199254740993', TTL: '' } }]);
 });
 
 test('import names the problem in a bad file', () => {
-  expect(() => parseExport(Buffer.from(file, 'latin1'))).toThrow('Save it as UTF-8');
   for (const [text, problem] of [
     ['', 'empty'],
     [file.slice(0, -1), 'not valid JSON'],
@@ -22,6 +19,8 @@ test('import names the problem in a bad file', () => {
     ['[{"key": "a", "value": "", "flags": 18446744073709551616}]', '"flags" must be'],
     ['[{"key": "a", "value": "", "flags": 1.8e19}]', '"flags" must be'],
     ['[{"key": "a/"}, {"key": "a/"}]', 'more than one entry for a/'],
+    ['[{"key": "a\\ud800", "value": ""}]', 'half of a surrogate pair'],
+    ['[{"key": "a", "value": "", "namespace": "team"}]', 'only the default namespace'],
   ] as const)
-    expect(() => parseExport(Buffer.from(text))).toThrow(problem);
+    expect(() => parseExport(text)).toThrow(problem);
 });

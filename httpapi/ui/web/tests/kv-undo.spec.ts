@@ -1,4 +1,4 @@
-import { audit, expect, markup, test } from './support/fixtures';
+import { audit, auditNarrow, expect, markup, test } from './support/fixtures';
 import { button, confirm, listKeys, putKeys, stored } from './support/kv';
 
 test('roll back a deleted folder in batches, and rerun after a conflict', async ({ page, open, agent }) => {
@@ -50,7 +50,7 @@ test('evictions show in the settings and in a plan to a time', async ({ page, op
   await page.getByLabel('Time or index').fill(time);
   await button(page, 'Preview').click();
   await expect(page.getByRole('table', { name: 'Keys without enough history' })).toContainText('evict/key');
-  await expect(button(page, 'Roll back 0 keys')).toBeDisabled();
+  await expect(page.getByRole('dialog')).toContainText('The history does not reach back that far');
   await agent.api('DELETE', '/v1/kv-history/settings/evict/');
 });
 
@@ -111,4 +111,46 @@ test('a rollback warns of keys whose TTL was not recorded', async ({ page, open,
   await expect(dialog.getByRole('table', { name: 'Keys that may have had a TTL' })).toContainText('old/a');
   await agent.api('DELETE', '/v1/kv-history/settings/old/');
   await agent.api('DELETE', '/v1/kv/old/?recurse');
+});
+
+test("one action undoes a folder's deletion, and nothing else", async ({ page, open, agent }) => {
+  const dialog = page.getByRole('dialog');
+  await agent.api('PUT', '/v1/kv-history/settings/oops/', {});
+  await putKeys(agent, {
+    'oops/app/': '',
+    'oops/app/a': 'a',
+    'oops/app/db/b': 'b',
+    'oops/app/again': 'old',
+    'oops/app/obsolete': '',
+  });
+  await agent.api('DELETE', '/v1/kv/oops/app/?recurse');
+  await open('/ui/dc1/kv/oops/?history');
+  const time = await page.getByRole('row', { name: 'oops/app/db/b' }).getByRole('cell').nth(2).innerText();
+  await audit(page, 'kv-deleted');
+  await auditNarrow(page, 'kv-deleted');
+
+  await button(page, 'Roll back this folder').click();
+  for (const [input, result] of [
+    [time, /Roll back to/],
+    ['2020-01-01 00:00', /Nothing to roll back.*choose Undo/],
+  ] as const) {
+    await page.getByLabel('Time or index').fill(input);
+    await button(dialog, 'Preview').click();
+    await expect(dialog).toContainText(result);
+    await button(dialog, 'Back').click();
+  }
+  await confirm(page, 'Cancel');
+
+  await putKeys(agent, { 'oops/app/again': 'new', 'oops/app/later': '', 'oops/app/obsolete': '' });
+  await agent.api('DELETE', '/v1/kv/oops/app/obsolete');
+  await page.reload();
+  await button(page, 'Undo the deletion of oops/app/db/b').click();
+  await expect(button(dialog, 'Restore 3 keys')).toBeVisible();
+  await audit(page, 'kv-undo-deletion');
+  await button(dialog, 'Restore 3 keys').click();
+  await expect(dialog).toContainText('The deleted keys are back');
+  expect(await listKeys(agent, 'oops/')).toEqual(['', 'a', 'again', 'db/b', 'later'].map((name) => `oops/app/${name}`));
+  expect(await stored(agent, 'oops/app/again')).toMatchObject({ text: 'new' });
+  await agent.api('DELETE', '/v1/kv-history/settings/oops/');
+  await agent.api('DELETE', '/v1/kv/oops/?recurse');
 });

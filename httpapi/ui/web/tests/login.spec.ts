@@ -79,19 +79,53 @@ test('logging in again after the token is deleted keeps an edit', async ({ page,
   await expect(text).toContainText('grpc');
 });
 
-test('an edit survives a logout in another tab, but not one in its own', async ({ context, page, open, agent }) => {
+test('an edit survives another token, but not a logout', async ({ page, open, agent }) => {
   await open('/ui/dc1/intentions/create');
   await page.getByLabel('Description').fill('unsaved');
   await logIn(page, await agent.tokenWith('service_prefix "" { policy = "read", intentions = "write" }'));
-  const other = await context.newPage();
-  await other.goto(`${agent.url}/ui/`);
-  await button(other, 'Log out').click();
-  await expect(account(page)).toContainText('Not logged in');
-  await logIn(other, rootToken);
-  await expect(account(page)).toContainText('Initial Management Token');
   await expect(page.getByLabel('Description')).toHaveValue('unsaved');
   await Promise.all([page.waitForEvent('dialog').then((dialog) => dialog.accept()), button(page, 'Log out').click()]);
   await expect(page.getByLabel('Description')).toHaveValue('');
+});
+
+test('a logout clears the edits and dialogs of every tab', async ({ context, page, open, agent }) => {
+  const { AccessorID } = await agent.api<{ AccessorID: string }>('GET', '/v1/acl/token/self');
+  await putKeys(agent, { 'vault/password': 'hunter2' });
+  await open(`/ui/dc1/acls/tokens/${AccessorID}`);
+  await page.getByLabel('Description').fill('unsaved');
+  await button(page, 'Show secret').click();
+  await expect(page.getByRole('main')).toContainText(rootToken);
+  const [editing, deleting] = [await context.newPage(), await context.newPage()];
+  await editing.goto(`${agent.url}/ui/dc1/kv/vault/password/edit`);
+  await editor(editing).fill('hunter23');
+  await deleting.goto(`${agent.url}/ui/dc1/kv/vault/`);
+  await button(deleting, 'Delete vault/password').click();
+  await expect(deleting.getByRole('dialog')).toBeVisible();
+
+  await Promise.all([editing.waitForEvent('dialog').then((dialog) => dialog.accept()), button(editing, 'Log out').click()]);
+  for (const tab of [page, editing, deleting]) {
+    await expect(account(tab)).toContainText('Not logged in');
+    await expect(tab.getByText(new RegExp(`${rootToken}|hunter2|Show secret`))).toHaveCount(0);
+    await expect(tab.getByRole('dialog')).toHaveCount(0);
+  }
+  await agent.api('DELETE', '/v1/kv/vault/?recurse');
+});
+
+test('a pasted secret stays out of the URL', async ({ page, open, agent }) => {
+  await open('/ui/dc1/acls/tokens');
+  await page.getByRole('searchbox').fill(rootToken);
+  expect(page.url()).not.toContain(rootToken);
+  await open('/ui/dc1/acls/explain');
+  const accessor = page.getByLabel('Token accessor ID');
+  await accessor.fill(rootToken);
+  await button(page, 'Check').click();
+  await expect(accessor).toHaveAccessibleDescription(/not its secret ID/);
+  expect(page.url()).not.toContain(rootToken);
+  const { AccessorID } = await agent.api<{ AccessorID: string }>('GET', '/v1/acl/token/self');
+  await accessor.fill(AccessorID);
+  await button(page, 'Check').click();
+  await expect(page.getByRole('region', { name: 'Result' })).toContainText('Allowed');
+  expect(page.url()).toContain(AccessorID);
 });
 
 test('an OIDC login uses a temporary tab to keep an edit', async ({ context, page, open, agent }) => {

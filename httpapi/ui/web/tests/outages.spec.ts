@@ -136,6 +136,11 @@ test('without a leader, pages show stale data under a banner', async ({ page, op
   }
   await open(`${client.url}/ui/dc1/nodes`);
   await audit(page, 'stale-nodes');
+  await open(`${client.url}/ui/dc1/overview`);
+  await expect(page.getByRole('note', { name: 'Unreachable servers' })).toHaveText(/cannot reach 1 serverstale-2 /);
+  await expect(page.getByRole('table', { name: 'Raft peers' })).toContainText('stale-2');
+  await expect(page.getByRole('region', { name: 'Leader' })).toContainText('Unavailable');
+  await audit(page, 'overview-outage');
 });
 
 test("a proxy's HTML is never shown, nor taken for the agent's answer", async ({ page, open }) => {

@@ -1,4 +1,5 @@
-import { audit, expect, markup, test } from './support/fixtures';
+import { Agent } from './support/agent';
+import { audit, auditNarrow, expect, markup, test } from './support/fixtures';
 
 test('servers, charts, findings and live failing checks', async ({ page, open, agent }) => {
   const card = (name: string) => page.getByRole('region', { name });
@@ -60,4 +61,67 @@ test('a replica difference is shown', async ({ page, open, agent }) => {
   await page.reload();
   await expect(page.getByRole('alert')).toContainText(`${markup} differs in kvs, nodes. It was told to stop`);
   await audit(page, 'overview-replicas');
+});
+
+test('maintenance is no incident, and every page counts the same', async ({ page, open }) => {
+  const card = (name: string) => page.getByRole('region', { name, exact: true });
+  const agent = await Agent.start('server', { server: true, bootstrap: true });
+  const register = (Node: string, Service?: { Service: string; ID: string; [field: string]: unknown }, Status = 'passing') =>
+    agent.api('PUT', '/v1/catalog/register', {
+      Node,
+      Address: '192.0.2.1',
+      Service,
+      Check: Service && { Name: `ready-${Service.ID}`, ServiceID: Service.ID, Status },
+    });
+  const long = 'checkoutpaymentsreconciliationsbatch';
+  try {
+    await agent.waitForNodes(1);
+    await register('drained', { Service: 'web', ID: 'web-1' }, 'critical');
+    await register('busy', { Service: 'web', ID: 'web-2' });
+    const Proxy = { DestinationServiceName: 'web', DestinationServiceID: 'web-2' };
+    await register('busy', { Kind: 'connect-proxy', Service: 'web-proxy', ID: 'web-2-proxy', Port: 21000, Proxy });
+    await register('busy', { Service: long, ID: 'batch-a' });
+    await register('busy', { Service: long, ID: 'batch-b' }, 'critical');
+    await agent.api('PUT', '/v1/catalog/maintenance/drained?enable=true&reason=Kernel');
+    await agent.api('PUT', '/v1/catalog/maintenance/busy?service=web-2-proxy&enable=true&reason=Envoy');
+
+    await open(`${agent.url}/ui/dc1/overview`);
+    const failing = card('Failing checks').locator('tbody tr');
+    await expect(failing).toHaveText([/Instance batch-b/]);
+    await expect(card('In maintenance').locator('tbody tr')).toHaveText([/web-2-proxy.*Envoy/, /drainedAllKernel/]);
+    await expect(card('Nodes')).toHaveText(/^Nodes31\smaintenance$/);
+    await expect(card('Service instances')).toHaveText(/^Service instances51\scritical2\smaintenance$/);
+    await audit(page, 'overview-maintenance');
+    await auditNarrow(page, 'overview-maintenance');
+    await page.setViewportSize({ width: 375, height: 800 });
+    await page.getByRole('searchbox').fill('batch-b');
+    await expect(failing.getByRole('link', { name: 'busy' })).toBeInViewport({ ratio: 1 });
+
+    await open(`${agent.url}/ui/dc1/services`);
+    await expect(page.getByRole('main')).toContainText('5 instances');
+    await open(`${agent.url}/ui/dc1/services/web`);
+    await expect(page.getByRole('row', { name: 'web-2' })).toContainText(/Sidecar drained.*web-2-proxy: Envoy/);
+    await expect(page.getByRole('row', { name: 'web-1' })).toContainText('Maintenance');
+    await audit(page, 'sidecar-drained');
+    await agent.api('PUT', '/v1/catalog/register', {
+      Node: 'checked',
+      Address: '192.0.2.2',
+      Check: { Name: 'ping', Status: 'passing' },
+    });
+    await open(`${agent.url}/ui/dc1/nodes`);
+    await expect(page.getByRole('row', { name: 'busy' })).toContainText('No checks');
+    await expect(page.getByRole('row', { name: 'checked' })).toContainText('Passing');
+  } finally {
+    await agent.stop();
+  }
+});
+
+test('a denied request is not repeated', async ({ page, open, agent }) => {
+  const denied: string[] = [];
+  page.on('response', (response) => response.status() === 403 && denied.push(response.url()));
+  await open('/ui/dc1/overview', await agent.tokenWith('node_prefix "" { policy = "read" }'));
+  // The slowest retry comes within 5 seconds, which is two polls of the leader.
+  for (let polls = 0; polls < 3; polls++) await page.waitForResponse('**/v1/status/leader');
+  expect(denied.join()).toContain('operator/verify');
+  expect(denied).toEqual([...new Set(denied)]);
 });

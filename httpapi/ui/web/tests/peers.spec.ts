@@ -64,7 +64,7 @@ test('peer two clusters, browse an imported service and delete the peering', asy
   await page.getByLabel('Peer name').fill('east');
   await page.getByLabel('Peering token').fill('!!');
   await press('Establish');
-  await expect(dialog.getByRole('alert')).toContainText('failed to decode token');
+  await expect(dialog.getByLabel('Peering token')).toHaveAccessibleDescription(/incomplete or not a peering token/);
   await page.getByLabel('Peering token').fill(token);
   await press('Establish');
   await west.api('PUT', '/v1/config', {

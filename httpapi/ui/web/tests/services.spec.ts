@@ -213,6 +213,9 @@ test('the server pages, searches and sorts long lists', async ({ page, open }) =
       await expect(pages).toContainText('1 to 50 of 60');
       await click('Next');
       await expect(rows).toHaveText(names.slice(50).map((name) => new RegExp(name)));
+      await rows.getByRole('link').first().click();
+      await page.goBack();
+      await expect(pages).toContainText('51 to 60 of 60');
       await click(column);
       await click(column);
       await expect(pages).toContainText('1 to 50 of 60');

@@ -30,6 +30,15 @@ export const token = signal(readLogin().secret);
 
 export const tokenIssuer = () => readLogin().issuer;
 
+/** Calls `discard` whenever a login ends without a new one, in this tab or another. */
+export function onLogout(discard: () => void) {
+  let previous = token.peek();
+  token.subscribe((secret) => {
+    if (previous && !secret) discard();
+    previous = secret;
+  });
+}
+
 function store(login: Login) {
   for (const name of ['id', 'secret', 'issuer'] as const) {
     if (login[name]) sessionStorage.setItem(keys[name], login[name]);

@@ -3,7 +3,6 @@ import { ConfirmHost } from '../components/Dialog';
 import { NotFound, QueryState } from '../components/States';
 import { ToastHost } from '../components/Toast';
 import { useModule } from '../components/useModule';
-import { WarningHost } from '../components/Warnings';
 import { pageLoaders } from '../pages';
 import { ClusterStatus } from './ClusterStatus';
 import { ErrorBoundary } from './ErrorBoundary';
@@ -30,7 +29,6 @@ export function App() {
       <Sidebar datacenters={datacenters} needAction={needAction} />
       <main id="main" tabIndex={-1}>
         <ClusterStatus key={dc} datacenters={datacenters} problemsLink={problemsLink}>
-          <WarningHost />
           {section === 'overview' && <Problems groups={problems} />}
           <ErrorBoundary>
             {/* The key discards page state when the datacenter or the user changes. */}

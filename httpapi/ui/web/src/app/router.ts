@@ -46,10 +46,11 @@ export function navigate(url: string, { replace = false } = {}) {
   document.getElementById('main')?.focus({ preventScroll: true });
 }
 
-/** Keeps a search or filter in the URL, so that it can be bookmarked. */
+/** Keeps a search or filter in the URL, so that it can be bookmarked. Another selection starts at its first page. */
 export function useQueryParam(name: string): [string, (value: string) => void] {
   const set = (value: string) => {
     const url = new URL(location.href);
+    url.searchParams.delete('page');
     if (value) url.searchParams.set(name, value);
     else url.searchParams.delete(name);
     navigate(url.href, { replace: true });

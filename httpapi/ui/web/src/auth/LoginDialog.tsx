@@ -25,7 +25,7 @@ export function LoginDialog({ failure, onClose }: { failure?: string; onClose: (
           {problem}
         </div>
       )}
-      <Form onSubmit={() => run(() => logIn(secret.trim()).then(onClose))}>
+      <Form onSubmit={() => run(() => logIn(secret).then(onClose))}>
         <TextField
           label="ACL token"
           hint="The token's secret ID. All tabs share it until you log out or close the last one."

@@ -1,7 +1,6 @@
 import { signal } from '@preact/signals';
 import { APIError, request, send, toAPIError } from '../api/client';
 import { setToken, token, tokenIssuer } from '../api/token';
-import { resetPage } from '../app/pageKey';
 import { toast } from '../components/Toast';
 
 export const loginOpen = signal(false);
@@ -21,11 +20,8 @@ export async function startSession(secret: string, issuer?: string) {
   );
 }
 
-/** Logs out all tabs, and discards the unsaved changes of this one. */
-export function logOut() {
-  void startSession('');
-  resetPage();
-}
+/** Logs out all tabs, which discard their unsaved changes. */
+export const logOut = () => void startSession('');
 
 /** Keeps a token once the servers accept it. */
 export async function logIn(secret: string) {

@@ -19,8 +19,9 @@ function worstCheck(checks: Check[]) {
   return all.find((check) => check.status === all[0]?.status && check.Type !== 'alias') ?? all[0];
 }
 
-/** Explains a row's status with the maintenance reason or the worst check's output. */
-export function Cause({ checks }: { checks: Check[] }) {
+/** Explains a row's status with the maintenance reason or the worst check's output. `sidecar` is the result of drainedSidecar. */
+export function Cause({ checks, sidecar }: { checks: Check[]; sidecar?: Check }) {
+  if (sidecar) return <div class="catalog-excerpt">{[sidecar.ServiceID, sidecar.Notes].filter(Boolean).join(': ')}</div>;
   const check = checks.find(isMaintenance) ?? worstCheck(checks);
   if (!check || check.Status === 'passing') return null;
   return (

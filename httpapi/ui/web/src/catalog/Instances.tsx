@@ -12,7 +12,7 @@ import { origin } from './Origin';
 import { PagedTable } from './PagedTable';
 import { SearchTable } from './SearchTable';
 import { sortedTags, type SortableColumn } from './sorting';
-import { StatusBadge } from './Status';
+import { drainedSidecar, InstanceBadge } from './Status';
 import type { Entry } from './types';
 import type { PageCounts, Paging } from './usePage';
 
@@ -46,8 +46,8 @@ function columns({ parent, history }: Props): SortableColumn<Row>[] {
       sortKey: healthRank,
       cell: (e) => (
         <>
-          <StatusBadge status={e.status} /> <HealthAge history={history} subject={e} />
-          <Cause checks={e.Checks} />
+          <InstanceBadge entry={e} /> <HealthAge history={history} subject={e} />
+          <Cause checks={e.Checks} sidecar={drainedSidecar(e)} />
         </>
       ),
     },

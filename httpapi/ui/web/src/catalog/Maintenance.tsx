@@ -47,7 +47,7 @@ function MaintenanceDialog({ node, serviceID, enable, onClose }: Target & { enab
             ? 'will be excluded from DNS and from queries for healthy instances until you end the maintenance.'
             : 'will be discoverable again if its other checks pass.'}
         </p>
-        {enable && <TextField label="Reason" value={reason} onChange={setReason} />}
+        {enable && <TextField label="Reason" exact value={reason} onChange={setReason} />}
         <ErrorNotice error={action.error} />
         <div class="row end">
           <button type="button" onClick={onClose}>

@@ -1,6 +1,8 @@
 import { Badge, type Tone } from '../components/Badge';
 import { Select } from '../components/Form';
-import { statuses, type Counts, type Status } from './health';
+import { isMaintenance, isNodeCheck, statuses, statusOf, type Counts, type Status } from './health';
+import { sameName } from './names';
+import type { Entry } from './types';
 
 const styles: Record<Status, { title: string; tone: Tone }> = {
   critical: { title: 'Critical', tone: 'critical' },
@@ -12,6 +14,17 @@ const styles: Record<Status, { title: string; tone: Tone }> = {
 
 export function StatusBadge({ status }: { status: Status }) {
   return <Badge tone={styles[status].tone}>{styles[status].title}</Badge>;
+}
+
+/** Returns the maintenance check of an instance's sidecar, unless the instance or its node is drained too. */
+export function drainedSidecar({ Service, Checks }: Entry) {
+  const drains = Checks.filter(isMaintenance);
+  return drains.some((check) => isNodeCheck(check) || sameName(check.ServiceID, Service.ID)) ? undefined : drains[0];
+}
+
+/** DNS still returns an instance whose sidecar is drained, so that is not its own maintenance. */
+export function InstanceBadge({ entry }: { entry: Entry }) {
+  return drainedSidecar(entry) ? <Badge tone="info">Sidecar drained</Badge> : <StatusBadge status={statusOf(entry.Checks)} />;
 }
 
 /** `unit` names what is counted, where a reader would assume instances. */

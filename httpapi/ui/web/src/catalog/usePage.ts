@@ -64,19 +64,18 @@ export function usePage<T extends PageCounts>(path: string, { params, sortKeys, 
       sort: sortKeys.includes(sort.replace(/^-/, '')) && sort,
     }),
   };
-  // Another selection starts at its first page.
-  const key = JSON.stringify(selection);
-  const [position, setPosition] = useState({ key, offset: 0 });
-  const offset = position.key === key ? position.offset : 0;
+  const [page, setPage] = useQueryParam('page');
+  const offset = /^[1-9]\d{0,6}$/.test(page) ? (Number(page) - 1) * pageSize : 0;
+  const setOffset = (next: number) => setPage(next ? String(next / pageSize + 1) : '');
   const query = useQuery<T>(path, { params: { ...selection, offset: offset || undefined }, blocking: true, main: true, poll });
   const matches = query.data?.Matches;
   useEffect(() => {
     // The list can shrink until the page is beyond its end.
     const lastOffset = matches === undefined ? offset : Math.max(0, Math.ceil(matches / pageSize) - 1) * pageSize;
-    setPosition({ key, offset: Math.min(offset, lastOffset) });
-  }, [key, offset, matches]);
+    if (offset > lastOffset) setOffset(lastOffset);
+  });
   const last = useRef<Query<T>>({});
   if (query.data || query.error?.status === 403) last.current = query;
   const { data, filtered, updated } = last.current;
-  return { data, filtered, updated, error: query.error, offset, setOffset: (offset) => setPosition({ key, offset }) };
+  return { data, filtered, updated, error: query.error, offset, setOffset };
 }

@@ -1,6 +1,7 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
+import { onLogout } from '../api/token';
 import { WriteScope, type Scope } from './WriteScope';
 
 /** A modal dialog, open for as long as it is rendered. */
@@ -57,11 +58,14 @@ const pending = signal<Confirmation & { resolve: (confirmed: boolean) => void }>
 export const confirmAction = (confirmation: Confirmation) =>
   new Promise<boolean>((resolve) => (pending.value = { ...confirmation, resolve }));
 
-// Back and Forward cancel a confirmation. Its action could otherwise run in another datacenter.
-addEventListener('popstate', () => {
-  pending.value?.resolve(false);
+function cancelConfirmation() {
+  pending.peek()?.resolve(false);
   pending.value = undefined;
-});
+}
+
+// After Back or Forward, the action could run in another datacenter.
+addEventListener('popstate', cancelConfirmation);
+onLogout(cancelConfirmation);
 
 export function ConfirmHost() {
   if (!pending.value) return null;

@@ -1,5 +1,7 @@
 import type { ComponentChildren, InputHTMLAttributes } from 'preact';
-import { useId } from 'preact/hooks';
+import { useId, useState } from 'preact/hooks';
+import type { APIError } from '../api/client';
+import { RefusalNotice, Refusals, useRefusal } from './Refusal';
 
 interface Control<T> {
   label: string;
@@ -7,7 +9,8 @@ interface Control<T> {
   onChange: (value: T) => void;
 }
 
-export function Form({ onSubmit, children }: { onSubmit: () => void; children: ComponentChildren }) {
+/** A field shows `error` if its `refusal` matches. Otherwise the form's ErrorNotice does. */
+export function Form({ error, onSubmit, children }: { error?: APIError; onSubmit: () => void; children: ComponentChildren }) {
   return (
     <form
       class="stack"
@@ -16,18 +19,29 @@ export function Form({ onSubmit, children }: { onSubmit: () => void; children: C
         onSubmit();
       }}
     >
-      {children}
+      <Refusals error={error}>{children}</Refusals>
     </form>
   );
 }
 
-type TextFieldProps = Control<string> & { hint?: string; secret?: boolean } & Pick<
-    InputHTMLAttributes,
-    'required' | 'disabled' | 'placeholder' | 'pattern' | 'autofocus'
-  >;
+interface TextFieldProps
+  extends Control<string>, Pick<InputHTMLAttributes, 'required' | 'disabled' | 'placeholder' | 'pattern' | 'autofocus'> {
+  hint?: string;
+  secret?: boolean;
+  /** Keeps surrounding white space, for a value or free text. Names, paths and IDs drop it. */
+  exact?: boolean;
+  /** Matches the errors of the form that are about this field. */
+  refusal?: RegExp;
+}
 
-export function TextField({ label, hint, secret, onChange, ...attributes }: TextFieldProps) {
+export function TextField({ label, hint, secret, exact, refusal: pattern, value, onChange, ...attributes }: TextFieldProps) {
   const id = useId();
+  const refusal = useRefusal(pattern);
+  // A new key in a stored folder whose name starts with a space must stay in that folder.
+  const [indented] = useState(/^\s/.test(value));
+  const clean = (text: string) => (exact ? text : indented ? text.trimEnd() : text.trim());
+  // While the user types, a space at the end may become an inner one.
+  const [typed, setTyped] = useState<string>();
   return (
     <div class="field">
       <label for={id}>{label}</label>
@@ -35,12 +49,19 @@ export function TextField({ label, hint, secret, onChange, ...attributes }: Text
         {...attributes}
         {...(secret ? { type: 'password' } : { type: 'text' })}
         id={id}
-        aria-describedby={hint && `${id}-hint`}
+        value={typed !== undefined && clean(typed) === value ? typed : value}
+        aria-describedby={refusal ? `${id}-refusal` : hint && `${id}-hint`}
+        aria-invalid={refusal && true}
         autocomplete="off"
         spellcheck={false}
-        onInput={(event) => onChange(event.currentTarget.value)}
+        onInput={({ currentTarget }) => {
+          setTyped(currentTarget.value);
+          onChange(clean(currentTarget.value));
+        }}
+        onBlur={() => setTyped(undefined)}
       />
       {hint && <small id={`${id}-hint`}>{hint}</small>}
+      <RefusalNotice id={`${id}-refusal`} refusal={refusal} />
     </div>
   );
 }

@@ -5,6 +5,7 @@ import type { Query } from '../api/useQuery';
 import { Denied } from '../auth/Denied';
 import { formatTime } from './format';
 import { Page } from './Page';
+import { usePlacedError } from './Refusal';
 
 export function Empty({ title, children }: { title: string; children?: ComponentChildren }) {
   return (
@@ -26,11 +27,12 @@ export function NotFound() {
 export function ErrorNotice({ error }: { error?: APIError }) {
   const ref = useRef<HTMLDivElement>(null);
   const message = error?.message;
+  const placed = usePlacedError();
   // A long dialog can be submitted without scrolling to its end, where the error appears.
   useEffect(() => {
     if (ref.current?.closest('dialog')) ref.current.scrollIntoView({ block: 'nearest' });
   }, [message]);
-  if (!error) return null;
+  if (!error || error === placed) return null;
   // The agent's checks of Host and Origin also give 403, but another token does not help.
   const denied = error.status === 403 && !error.message.includes('http_config.');
   return (

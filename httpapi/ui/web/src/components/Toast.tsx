@@ -1,7 +1,10 @@
 import { signal } from '@preact/signals';
+import { onLogout } from '../api/token';
 
 const message = signal('');
 let timer: number | undefined;
+
+onLogout(() => (message.value = ''));
 
 /** Briefly confirms that an action succeeded. */
 export function toast(text: string) {

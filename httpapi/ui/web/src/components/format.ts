@@ -3,6 +3,10 @@ export const count = (n: number, noun: string, plural = `${noun}s`) => `${n.toLo
 export const formatTime = (time: string | number) =>
   new Date(time).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
 
+/** Formats a time in the browser's time zone as YYYY-MM-DD HH:MM:SS, which forms accept. */
+export const formatInputTime = (time: Date) =>
+  new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace('T', ' ');
+
 export function formatBytes(bytes: number) {
   const power = Math.min(3, Math.floor(Math.log2(Math.max(bytes, 1)) / 10));
   return `${(bytes / 1024 ** power).toFixed(power ? 1 : 0)} ${['B', 'KiB', 'MiB', 'GiB'][power]}`;

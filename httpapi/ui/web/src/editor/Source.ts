@@ -18,13 +18,13 @@ export class Source {
     this.original = { doc: this.doc, endings: this.endings };
   }
 
-  /** Applies an edit and returns the new value. New lines end like the line where they are inserted. */
+  /** Applies an edit and returns the new value. New lines end in CRLF where the line that they are inserted in does, and else in LF. */
   apply(changes: ChangeSet) {
     const parts: string[][] = [];
     let next = 0;
     changes.iterChanges((from, to, _newFrom, _newTo, inserted) => {
       const first = this.doc.lineAt(from).number - 1;
-      const ending = this.endings[first] ?? this.original.endings.at(-1) ?? '\n';
+      const ending = (this.endings[first] ?? this.original.endings.at(-1)) === '\r\n' ? '\r\n' : '\n';
       parts.push(this.endings.slice(next, first), Array<string>(inserted.lines - 1).fill(ending));
       next = this.doc.lineAt(to).number - 1;
     });
@@ -34,8 +34,14 @@ export class Source {
       this.bom +
       this.doc
         .toJSON()
-        .map((line, i) => line + (this.endings[i] ?? ''))
+        .map((line, i) => line + this.endingOf(line, i))
         .join('');
     return this.value;
+  }
+
+  private endingOf(line: string, i: number) {
+    const ending = this.endings[i] ?? '';
+    // The LF of an empty line would join a preceding CR, and the line would be lost.
+    return !line && ending === '\n' && this.endings[i - 1] === '\r' ? '\r\n' : ending;
   }
 }

@@ -1,5 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import { request, toAPIError, withParams } from '../../api/client';
+import { useAction } from '../../api/useAction';
 import type { Query } from '../../api/useQuery';
 import { href, navigate, route } from '../../app/router';
 import { parseDenial } from '../../auth/denial';
@@ -7,7 +8,7 @@ import { loginOpen } from '../../auth/session';
 import { CopyButton } from '../../components/CopyButton';
 import { Form, Select, TextField } from '../../components/Form';
 import { Card } from '../../components/Page';
-import { Empty, QueryState } from '../../components/States';
+import { Empty, ErrorNotice, QueryState } from '../../components/States';
 import { Decision, type Explanation } from './Decision';
 import { isMissing } from './kind';
 import { SectionPage } from './SectionPage';
@@ -23,17 +24,19 @@ const permissionIn = (params: URLSearchParams) => ({
   name: params.get('name') ?? '',
 });
 
+const explain = ({ accessor, resource, access, name }: ReturnType<typeof permissionIn>) =>
+  request<Explanation>('/v1/acl/explain', {
+    method: 'POST',
+    readOnly: true,
+    json: { AccessorID: accessor.trim(), Resource: resource, Access: access, Name: name },
+  });
+
 function Result({ params }: { params: URLSearchParams }) {
   const [query, setQuery] = useState<Query<Explanation>>({});
   useEffect(() => {
-    const { accessor, resource, access, name } = permissionIn(params);
     let current = true;
     setQuery({});
-    request<Explanation>('/v1/acl/explain', {
-      method: 'POST',
-      readOnly: true,
-      json: { AccessorID: accessor.trim(), Resource: resource, Access: access, Name: name },
-    }).then(
+    explain(permissionIn(params)).then(
       (data) => current && setQuery({ data }),
       (error) => current && setQuery({ error: toAPIError(error) }),
     );
@@ -64,16 +67,33 @@ export function Explain() {
   const [edit, setEdit] = useState({ params, draft: permissionIn(params) });
   const draft = edit.params === params ? edit.draft : permissionIn(params);
   const update = (change: Partial<typeof draft>) => setEdit({ params, draft: { ...draft, ...change } });
+  const [deniedAccessor, setDeniedAccessor] = useState('');
+  const { run, error } = useAction();
+  function changeAccessor(accessor: string) {
+    const denial = parseDenial(accessor);
+    if (denial) setDeniedAccessor(denial.accessor);
+    update(denial ?? { accessor });
+  }
+  async function check() {
+    // A secret ID looks like an accessor ID, so a typed ID reaches the URL only once the servers know it as an accessor.
+    if (!['', deniedAccessor, params.get('accessor')].includes(draft.accessor))
+      await explain(draft).catch((failure) => {
+        if (!isMissing(toAPIError(failure))) throw failure;
+        throw new Error('No token has this accessor ID. Enter the accessor ID of the token, not its secret ID.');
+      });
+    navigate(withParams(href('acls', 'explain'), draft), { replace: true });
+  }
   return (
     <SectionPage tab="explain">
       <Card title="Why is a request allowed or denied?">
-        <Form onSubmit={() => navigate(withParams(href('acls', 'explain'), draft), { replace: true })}>
+        <Form error={error} onSubmit={() => run(check)}>
           <TextField
             label="Token accessor ID"
             placeholder="Your own token"
             hint="Paste a “Permission denied” error here to fill in every field."
             value={draft.accessor}
-            onChange={(accessor) => update(parseDenial(accessor) ?? { accessor })}
+            refusal={/accessor ?ID/i}
+            onChange={changeAccessor}
           />
           <div class="grid">
             <Select
@@ -101,12 +121,13 @@ export function Explain() {
               onChange={(access) => update({ access })}
             />
           </div>
+          <ErrorNotice error={error} />
           <div>
             <button class="primary">Check</button>
           </div>
         </Form>
       </Card>
-      {params.has('resource') && <Result params={params} />}
+      {params.has('resource') && !error && <Result params={params} />}
     </SectionPage>
   );
 }

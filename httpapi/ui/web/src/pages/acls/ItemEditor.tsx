@@ -98,7 +98,7 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly, 
       {readOnly && <p class="notice info">Read-only: your token lacks the acl:write permission.</p>}
       {!creating && kind.Summary && <kind.Summary item={saved} />}
       <Card>
-        <Form onSubmit={() => saving.run(save)}>
+        <Form error={saving.error} onSubmit={() => saving.run(save)}>
           <fieldset class="stack acl-fields" disabled={readOnly}>
             <kind.Fields
               draft={draft}

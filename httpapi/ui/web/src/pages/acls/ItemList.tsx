@@ -1,3 +1,4 @@
+import { useState } from 'preact/hooks';
 import type { Params } from '../../api/client';
 import { useQuery } from '../../api/useQuery';
 import { useQueryParam } from '../../app/router';
@@ -16,7 +17,10 @@ interface Props<T extends Item> {
 
 export function ItemList<T extends Item>({ kind, params, emptyText = kind.purpose }: Props<T>) {
   const query = useQuery<T[]>(`/v1/acl/${kind.plural}`, { params, blocking: true });
-  const [search, setSearch] = useQueryParam(params ? kind.plural : 'filter');
+  const inURL = useQueryParam(params ? kind.plural : 'filter');
+  const inPage = useState('');
+  // Users paste a secret to find its token, and that must not reach the browser's history.
+  const [search, setSearch] = kind.singular === 'token' ? inPage : inURL;
   const nouns = kind.title.toLowerCase();
   const nameCell = (item: T) => (
     <>

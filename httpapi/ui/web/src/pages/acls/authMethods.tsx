@@ -42,10 +42,16 @@ function Fields({ draft, update, creating, readOnly }: FieldsProps<AuthMethod>) 
             onChange={(Type) => update({ Type, Config: untouched ? blankConfigs[Type] : draft.Config })}
           />
         </fieldset>
-        <TextField label="Display name" value={draft.DisplayName ?? ''} onChange={(DisplayName) => update({ DisplayName })} />
+        <TextField
+          label="Display name"
+          exact
+          value={draft.DisplayName ?? ''}
+          onChange={(DisplayName) => update({ DisplayName })}
+        />
         <DescriptionField draft={draft} update={update} />
         <TextField
           label="Token TTL"
+          refusal={/duration|MaxTokenTTL/}
           placeholder="No expiry, or a duration such as 8h"
           value={draft.MaxTokenTTL ?? ''}
           onChange={(MaxTokenTTL) => update({ MaxTokenTTL })}

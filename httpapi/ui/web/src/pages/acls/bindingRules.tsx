@@ -27,6 +27,7 @@ function Fields({ draft, update, creating }: FieldsProps<BindingRule>) {
       </div>
       <TextField
         label="Selector"
+        refusal={/Selector/}
         hint={'For example: "ops" in list.groups. An empty selector matches every login.'}
         value={draft.Selector}
         onChange={(Selector) => update({ Selector })}
@@ -40,6 +41,7 @@ function Fields({ draft, update, creating }: FieldsProps<BindingRule>) {
         />
         <TextField
           label="Bind name"
+          refusal={/BindName/}
           required
           hint="May use mapped claims, such as ${value.team}."
           value={draft.BindName}

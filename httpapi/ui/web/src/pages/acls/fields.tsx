@@ -3,7 +3,9 @@ import { TextField } from '../../components/Form';
 import type { Item } from './types';
 
 export function DescriptionField({ draft, update }: { draft: Item; update: (change: Item) => void }) {
-  return <TextField label="Description" value={draft.Description ?? ''} onChange={(Description) => update({ Description })} />;
+  return (
+    <TextField label="Description" exact value={draft.Description ?? ''} onChange={(Description) => update({ Description })} />
+  );
 }
 
 const split = (text: string) => text.split(/[\s,]+/).filter(Boolean);

@@ -1,22 +1,53 @@
+import { useQuery } from '../../api/useQuery';
 import { route } from '../../app/router';
+import { settings } from '../../app/settings';
 import { TextField } from '../../components/Form';
 import { Card } from '../../components/Page';
+import { RefusalNotice, useRefusal } from '../../components/Refusal';
 import { Editor } from '../../editor/Editor';
 import { DatacentersField, DescriptionField } from './fields';
 import { ItemList } from './ItemList';
-import type { FieldsProps, Kind } from './kind';
+import { itemPath, type FieldsProps, type Kind } from './kind';
 import { roles } from './roles';
 import { tokens } from './tokens';
 import type { Policy } from './types';
 
 const isBuiltIn = (item: Policy) => item.ID.startsWith('00000000-0000-0000-0000-0000000000');
 
+/** Lists the stored rules that are invalid or have no effect, as the CLI does. */
+function RuleWarnings({ id }: { id: string }) {
+  const { data } = useQuery<{ Warnings?: string[] } | null>(itemPath('policy', id), {
+    // A policy is written in the primary datacenter, and reaches the others later.
+    params: { warnings: true, dc: settings.PrimaryDatacenter },
+    optional: true,
+    stopIfDenied: true,
+  });
+  if (!data?.Warnings) return null;
+  return (
+    <div class="notice warning" role="alert">
+      <strong>The saved rules need review</strong>
+      {data.Warnings.map((warning, i) => (
+        <span key={i}>{warning}</span>
+      ))}
+    </div>
+  );
+}
+
 function Fields({ draft, update, readOnly }: FieldsProps<Policy>) {
   const builtIn = isBuiltIn(draft);
+  const refusal = useRefusal(
+    /^Failed to parse ACL rules|^Invalid [\w ]+ policy:|^Invalid Policy: (?!(no|invalid|A Policy with) Name)/,
+  );
   return (
     <>
       <div class="grid">
-        <TextField label="Name" required value={draft.Name} onChange={(Name) => update({ Name })} />
+        <TextField
+          label="Name"
+          refusal={/invalid Name|with Name/i}
+          required
+          value={draft.Name}
+          onChange={(Name) => update({ Name })}
+        />
         <DescriptionField draft={draft} update={update} />
         <DatacentersField value={draft.Datacenters} disabled={builtIn} onChange={(Datacenters) => update({ Datacenters })} />
       </div>
@@ -32,8 +63,10 @@ function Fields({ draft, update, readOnly }: FieldsProps<Policy>) {
         <small>
           {builtIn
             ? 'The rules of a built-in policy cannot be changed.'
-            : 'HCL or JSON, for example: key_prefix "app/" { policy = "read" }. Misspelled rules are ignored: "lictor acl policy read" warns of them.'}
+            : 'HCL or JSON, for example: key_prefix "app/" { policy = "read" }.'}
         </small>
+        <RefusalNotice refusal={refusal} />
+        {draft.ID && <RuleWarnings key={draft.Hash} id={draft.ID} />}
       </div>
     </>
   );

@@ -13,7 +13,13 @@ function Fields({ draft, update }: FieldsProps<Role>) {
   return (
     <>
       <div class="grid">
-        <TextField label="Name" required value={draft.Name} onChange={(Name) => update({ Name })} />
+        <TextField
+          label="Name"
+          refusal={/invalid Name|with Name/i}
+          required
+          value={draft.Name}
+          onChange={(Name) => update({ Name })}
+        />
         <DescriptionField draft={draft} update={update} />
       </div>
       <LinkPicker title="Policies" links={draft.Policies} onChange={(Policies) => update({ Policies })} />

@@ -70,6 +70,7 @@ function Fields({ draft, update, creating }: FieldsProps<Token>) {
         {creating && (
           <TextField
             label="Expires after"
+            refusal={/duration|Expiration/}
             hint="A duration such as 30m or 720h. It cannot be changed later."
             placeholder={expiry(draft)}
             value={draft.ExpirationTTL ?? ''}

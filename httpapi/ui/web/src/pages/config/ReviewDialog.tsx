@@ -21,6 +21,8 @@ function describeConflict({ base, current }: Change) {
   return 'This entry changed while you were editing. The diff shows what you would overwrite.';
 }
 
+const admitsPlaintext = (entry: Entry) => entry.MutualTLSMode === 'permissive' || entry.AllowEnablingPermissiveMutualTLS;
+
 export function ReviewDialog({
   change,
   onConflict,
@@ -46,6 +48,12 @@ export function ReviewDialog({
       {conflict && (
         <p class="notice warning" role="alert">
           {conflict}
+        </p>
+      )}
+      {admitsPlaintext(change.entry) && (
+        <p class="notice warning">
+          Permissive mode lets proxies accept traffic without mutual TLS, to which intentions do not apply. Use it only while
+          services move into the mesh.
         </p>
       )}
       <Diff before={formatEntry(change.current)} after={formatEntry(change.entry)} />

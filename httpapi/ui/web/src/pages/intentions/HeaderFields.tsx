@@ -16,17 +16,25 @@ export function HeaderFields({
   value,
   onChange,
   onRemove,
+  refusalOf,
 }: {
   value: Header;
   onChange: (value: Header) => void;
   onRemove: () => void;
+  refusalOf: (part: 'name' | 'value') => RegExp;
 }) {
   const condition = conditions.find(([field]) => value[field] !== undefined)?.[0] ?? 'Exact';
   const text = condition === 'Present' ? '' : (value[condition] ?? '');
   const update = (change: Partial<Header>) => onChange({ ...value, ...change });
   return (
     <div class="row permission-fields">
-      <TextField required label="Header name" value={value.Name} onChange={(Name) => update({ Name })} />
+      <TextField
+        required
+        label="Header name"
+        refusal={refusalOf('name')}
+        value={value.Name}
+        onChange={(Name) => update({ Name })}
+      />
       <Select
         label="Condition"
         options={conditions}
@@ -40,7 +48,14 @@ export function HeaderFields({
         }
       />
       {condition !== 'Present' && (
-        <TextField required label="Header value" value={text} onChange={(next) => update({ [condition]: next })} />
+        <TextField
+          required
+          label="Header value"
+          exact
+          refusal={refusalOf('value')}
+          value={text}
+          onChange={(next) => update({ [condition]: next })}
+        />
       )}
       <div class="row">
         <Checkbox label="Invert" value={value.Invert ?? false} onChange={(Invert) => update({ Invert })} />

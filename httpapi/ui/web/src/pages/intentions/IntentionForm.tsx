@@ -34,7 +34,7 @@ export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: 
     navigate(href('intentions'));
   }
   return (
-    <Form onSubmit={() => run(save)}>
+    <Form error={error} onSubmit={() => run(save)}>
       <fieldset class="stack plain" disabled={readOnly}>
         <Card>
           {isNew && <ServicePair value={draft} onChange={setDraft} />}
@@ -47,6 +47,8 @@ export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: 
             />
             <TextField
               label="Description"
+              refusal={/Description exceeds/}
+              exact
               value={draft.Description ?? ''}
               onChange={(Description) => setDraft({ ...draft, Description })}
             />

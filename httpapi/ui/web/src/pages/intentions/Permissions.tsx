@@ -2,6 +2,7 @@ import { Checkbox, Select, TextField } from '../../components/Form';
 import { Card } from '../../components/Page';
 import { HeaderFields } from './HeaderFields';
 import type { Action, PathMatch, Permission } from './intentions';
+import { refusalOf } from './refusals';
 import './intentions.css';
 
 export const newPermission: Permission = { Action: 'allow', HTTP: { PathPrefix: '/' } };
@@ -17,7 +18,15 @@ const pathMatches: [PathMatch, string][] = [
 ];
 const standardMethods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS', 'CONNECT', 'TRACE'];
 
-function PermissionFields({ value, onChange }: { value: Permission; onChange: (value: Permission) => void }) {
+function PermissionFields({
+  number,
+  value,
+  onChange,
+}: {
+  number: number;
+  value: Permission;
+  onChange: (value: Permission) => void;
+}) {
   const http = value.HTTP ?? {};
   const { Methods: methods = [], Header: headers = [] } = http;
   const match = pathMatches.find(([field]) => http[field] !== undefined)?.[0] ?? 'PathPrefix';
@@ -33,7 +42,13 @@ function PermissionFields({ value, onChange }: { value: Permission; onChange: (v
           value={match}
           onChange={(next) => update({ [match]: undefined, [next]: path })}
         />
-        <TextField label="Path" placeholder="Any path" value={path} onChange={(text) => update({ [match]: text })} />
+        <TextField
+          label="Path"
+          refusal={refusalOf(number, 'the path')}
+          placeholder="Any path"
+          value={path}
+          onChange={(text) => update({ [match]: text })}
+        />
       </div>
       <fieldset class="row permission-methods">
         <legend>
@@ -51,6 +66,7 @@ function PermissionFields({ value, onChange }: { value: Permission; onChange: (v
       {headers.map((header, i) => (
         <HeaderFields
           key={i}
+          refusalOf={(part) => refusalOf(number, `the ${part} of header ${i + 1}`)}
           value={header}
           onChange={(next) => update({ Header: headers.with(i, next) })}
           onRemove={() => update({ Header: headers.toSpliced(i, 1) })}
@@ -95,7 +111,7 @@ export function Permissions({ value, onChange }: { value: Permission[]; onChange
             )
           }
         >
-          <PermissionFields value={permission} onChange={(next) => onChange(value.with(i, next))} />
+          <PermissionFields number={i + 1} value={permission} onChange={(next) => onChange(value.with(i, next))} />
         </Card>
       ))}
       <div>

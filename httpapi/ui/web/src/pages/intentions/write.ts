@@ -1,7 +1,8 @@
 import { send } from '../../api/client';
 import { confirmAction } from '../../components/Dialog';
-import { readFromPrimary, replaceEntry, type Entry } from '../config/entries';
+import { readFromPrimary, type Entry } from '../config/entries';
 import { intentionsPath, type Intention, type Rule } from './intentions';
+import { inFormTerms } from './refusals';
 
 interface IntentionsEntry extends Entry {
   Sources: (Rule & { Name: string; Peer?: string; LegacyID?: string })[] | null;
@@ -15,6 +16,12 @@ const exactParams = (i: Intention) => ({
   source: i.SourcePeer ? `peer:${i.SourcePeer}/${i.SourceName}` : i.SourceName,
   destination: i.DestinationName,
 });
+
+/** Unlike a write of the whole entry, this is not refused because of another intention that an earlier release accepted. */
+const saveExact = (intention: Intention) =>
+  send(`${intentionsPath}/exact`, { method: 'PUT', params: exactParams(intention), json: ruleOf(intention) }).catch((error) => {
+    throw inFormTerms(error);
+  });
 
 /** Uses the legacy API if it can express the intention, because tools such as Terraform track intentions by ID. */
 async function saveLegacy(intention: Intention, id?: string) {
@@ -31,12 +38,11 @@ async function saveLegacy(intention: Intention, id?: string) {
     action: 'Convert',
     scope: 'global',
   });
-  if (confirmed)
-    await send(`${intentionsPath}/exact`, { method: 'PUT', params: exactParams(intention), json: ruleOf(intention) });
+  if (confirmed) await saveExact(intention);
   return confirmed;
 }
 
-/** Replaces `base`, or creates an intention, with check-and-set on the destination's entry. Reports false if the user cancels. */
+/** Replaces `base`, or creates an intention, after comparing it with the stored one. Reports false if the user cancels. */
 export async function saveIntention(intention: Intention, base?: Intention) {
   const entry = await readFromPrimary<IntentionsEntry>(Kind, intention.DestinationName);
   const sources = entry?.Sources ?? [];
@@ -48,11 +54,8 @@ export async function saveIntention(intention: Intention, base?: Intention) {
       return false;
   }
   if (sources.length > 0 && sources.every(({ LegacyID }) => LegacyID)) return saveLegacy(intention, stored?.LegacyID);
-
-  const source = { ...stored, Name: intention.SourceName, Peer: intention.SourcePeer, ...ruleOf(intention) };
-  const Sources = stored ? sources.with(sources.indexOf(stored), source) : [...sources, source];
-  if (await replaceEntry(entry, { Kind, Name: intention.DestinationName, ...entry, Sources })) return true;
-  throw new Error('Not saved, because the intentions of this destination changed at the same time. Save again.');
+  await saveExact(intention);
+  return true;
 }
 
 export const deleteIntention = (intention: Intention) =>

@@ -9,7 +9,7 @@ import { toast } from '../../components/Toast';
 import { asFolder, baseName, checkNewName, folderHref, keyHref } from './paths';
 import { planWrites, type PlannedWrite } from './plan';
 import { PlanReview } from './PlanReview';
-import { readEntry, readTree } from './store';
+import { readEntry, readExactTree } from './store';
 
 export type CopyMode = 'Copy' | 'Move';
 
@@ -23,7 +23,7 @@ interface Props {
 async function planCopy({ mode, source, recursive }: Props, destination: string) {
   checkNewName(destination, source);
   const { entries, filtered } = recursive
-    ? await readTree(source)
+    ? await readExactTree(source)
     : { entries: [await readEntry(source)].filter((entry) => entry !== null), filtered: false };
   const sources = new Set(entries.map(({ Key }) => Key));
   const writes = entries.map((entry) => {
@@ -48,13 +48,14 @@ export function CopyDialog(props: Props) {
   }
   return (
     <Dialog scope="datacenter" title={`${mode} ${source}`} wide={Boolean(preview)} onClose={onClose}>
-      {preview?.filtered && <div class="notice warning">Keys that your token cannot read are left out.</div>}
+      {preview?.filtered && <div class="notice warning">Any keys that you may not read are left out.</div>}
       {preview ? (
         <PlanReview action={mode} plan={preview.plan} onBack={() => setPreview(undefined)} onDone={done} />
       ) : (
-        <Form onSubmit={() => run(() => planCopy(props, destination).then(setPreview))}>
+        <Form error={error} onSubmit={() => run(() => planCopy(props, destination).then(setPreview))}>
           <TextField
             label="Destination"
+            refusal={/destination|leading slash/}
             required
             value={input}
             onChange={setInput}

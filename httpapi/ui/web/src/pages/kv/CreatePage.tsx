@@ -34,9 +34,10 @@ export function CreatePage({ prefix }: { prefix: string }) {
   return (
     <Page title="New key" breadcrumbs={breadcrumbs(asFolder(prefix))}>
       <Card>
-        <Form onSubmit={() => run(create)}>
+        <Form error={error} onSubmit={() => run(create)}>
           <TextField
             label="Key"
+            refusal={/already exists|leading slash|a name for the key/}
             required
             autofocus
             hint="The full path. End it with / to create a folder."

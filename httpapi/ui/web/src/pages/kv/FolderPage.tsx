@@ -17,14 +17,14 @@ import { RollbackDialog } from './history/RollbackDialog';
 import { ImportDialog } from './ImportDialog';
 import { KeyTree } from './KeyTree';
 import { baseName, breadcrumbs, compareHref, createHref, folderHref, historyHref, parentOf } from './paths';
-import { readTree } from './store';
+import { readExactTree } from './store';
 
 async function exportFolder(folder: string) {
-  const { entries, filtered } = await readTree(folder);
-  const detail = 'Keys that your token cannot read will be missing from the file.';
-  if (filtered && !(await confirmAction({ title: 'Export only some keys?', detail, action: 'Export' }))) return;
+  const { entries, filtered } = await readExactTree(folder);
+  const detail = 'Any keys that you may not read will be missing from the file.';
+  if (filtered && !(await confirmAction({ title: 'Export only some keys?', detail, action: 'Export', scope: 'none' }))) return;
   download(`${folder.replaceAll('/', '-')}kv.json`, formatExport(entries));
-  toast(`Exported ${count(entries.length, 'key')}`);
+  toast(`Exported ${count(entries.length, 'key')}${filtered ? ', without any that ACLs hide' : ''}`);
 }
 
 export function FolderPage({ folder, tab }: { folder: string; tab: 'keys' | 'history' | 'compare' }) {

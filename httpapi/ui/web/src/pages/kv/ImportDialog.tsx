@@ -6,7 +6,7 @@ import { count } from '../../components/format';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
 import { parseExport } from './exportFormat';
-import { FileButton, readBytes } from './files';
+import { FileButton, readText } from './files';
 import { asFolder, checkNewName } from './paths';
 import { planWrites, type PlannedWrite } from './plan';
 import { PlanReview } from './PlanReview';
@@ -19,7 +19,7 @@ export function ImportDialog({ onClose }: { onClose: () => void }) {
   async function preview() {
     if (!file) throw new Error('Choose a file to import.');
     checkNewName(prefix, '');
-    const writes = parseExport(await readBytes(file));
+    const writes = parseExport(await readText(file));
     setPlan(await planWrites(writes.map((write) => ({ ...write, key: asFolder(prefix) + write.key }))));
   }
   function done(written: number) {

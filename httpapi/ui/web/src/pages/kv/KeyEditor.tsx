@@ -9,7 +9,7 @@ import { Card } from '../../components/Page';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
 import { ContentDiff } from './ContentDiff';
-import { draftContent, merge, type Draft } from './draft';
+import { draftContent, isStored, merge, type Draft } from './draft';
 import { ReviewDialog } from './ReviewDialog';
 import { contentOf, sameContent, writeEntry, type Content, type Entry } from './store';
 import { useSaveShortcut } from './useSaveShortcut';
@@ -25,7 +25,9 @@ export function KeyEditor({ name, entry, refresh }: { name: string; entry: Entry
   const needs: Permission = ['key', 'write', name];
   const readOnly = useAllowed([needs]) === false;
   const canSave = !readOnly && (Boolean(edit) || !entry);
-  const overwrites = review && !sameContent(base, review.before);
+  const overwrites = review && !sameContent(base, review.before) && !sameContent(entry, review.after);
+  // The write succeeded although its response was lost, or someone else made the same change.
+  if (edit && !sameContent(base, entry) && isStored(draft, entry)) setEdit(undefined);
 
   function change(next: Draft) {
     const unchanged = next.text === undefined && next.base64 === undefined && sameContent(next, contentOf(base));
@@ -74,10 +76,10 @@ export function KeyEditor({ name, entry, refresh }: { name: string; entry: Entry
           {entry && <ContentDiff before={base} after={entry} />}
         </Card>
       )}
-      <ErrorNotice error={error} />
       <Card>
-        <Form onSubmit={startReview}>
+        <Form error={error} onSubmit={startReview}>
           <ValueFields name={name} draft={draft} readOnly={readOnly} onChange={change} onValidate={setProblem} />
+          <ErrorNotice error={error} />
           {readOnly ? (
             <ReadOnlyNotice needs={needs} />
           ) : (

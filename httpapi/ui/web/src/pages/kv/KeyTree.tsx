@@ -11,7 +11,7 @@ import { confirmDeleteFolder, confirmDeleteKey } from './deletion';
 import { Author } from './history/columns';
 import { folderHref, keyHref } from './paths';
 import { SearchResults } from './SearchResults';
-import { readEntry } from './store';
+import { mangledNameError, mayBeMangled, readEntry } from './store';
 import { parseOrder, type Order, type TreeRow } from './tree';
 import { useSearch } from './useSearch';
 import { useTree } from './useTree';
@@ -78,6 +78,7 @@ export function KeyTree({ folder }: { folder: string }) {
   }
   async function removeKey(key: string) {
     const entry = await readEntry(key);
+    if (!entry && mayBeMangled(key)) throw mangledNameError(key);
     if (!entry || (await confirmDeleteKey(entry))) search.drop(key);
   }
   const deleteButton = (path: string, isFolder?: boolean) => (

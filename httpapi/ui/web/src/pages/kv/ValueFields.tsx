@@ -107,6 +107,7 @@ export function ValueFields({ name, draft, readOnly, onChange, onValidate }: Pro
       <div class="grid">
         <TextField
           label="Flags"
+          refusal={/^Flags /}
           disabled={readOnly}
           hint="An unsigned 64-bit number for your application."
           value={draft.Flags}
@@ -114,6 +115,7 @@ export function ValueFields({ name, draft, readOnly, onChange, onValidate }: Pro
         />
         <TextField
           label="TTL"
+          refusal={/\bTTL\b/}
           disabled={readOnly}
           placeholder="Never expires"
           hint="From 1s to 24h. Every save restarts it."

@@ -3,7 +3,7 @@ import { confirmAction } from '../../components/Dialog';
 import { count } from '../../components/format';
 import { toast } from '../../components/Toast';
 import { NoteField } from './history/NoteField';
-import { deleteEntry, kvPath, noteParam, readList, type Entry } from './store';
+import { deleteEntry, kvPath, mangledNameError, mayBeMangled, noteParam, readList, type Entry } from './store';
 
 /** Returns the change note, or undefined if the user cancels. */
 async function confirmDeletion(name: string, warning: string, recursive: boolean) {
@@ -30,6 +30,7 @@ export async function confirmDeleteKey(entry: Entry) {
 /** Asks, then deletes a folder recursively. It reports whether the user confirmed. */
 export async function confirmDeleteFolder(folder: string) {
   const { rows } = await readList<string>(folder, { keys: true });
+  if (!rows.length && mayBeMangled(folder)) throw mangledNameError(folder);
   const warning = `This deletes everything in the folder and its subfolders, currently ${count(rows.length, 'key')}.`;
   const note = await confirmDeletion(folder, warning, true);
   if (note === undefined) return false;

@@ -1,7 +1,7 @@
 import { applyPatch, structuredPatch } from 'diff';
 import { decodeText, encodeText, normalizeBase64 } from './encoding';
 import { maxFlags, validFlags } from './flags';
-import type { Content } from './store';
+import { sameContent, type Content } from './store';
 
 /** A form's input. `text` or `base64`, if set, holds what the user typed over Value. */
 export interface Draft extends Content {
@@ -23,6 +23,14 @@ export function draftContent(draft: Draft): Content {
   const flags = draft.Flags.trim() || '0';
   if (!validFlags(flags)) throw new Error(`Flags must be a whole number from 0 to ${maxFlags}.`);
   return { Value: draftValue(draft), Flags: String(BigInt(flags)), TTL: draft.TTL.trim() };
+}
+
+export function isStored(draft: Draft, stored: Content | null) {
+  try {
+    return sameContent(draftContent(draft), stored);
+  } catch {
+    return false; // an invalid draft
+  }
 }
 
 /** Applies the user's edit of `base` to `theirs`. It returns undefined if the two edits overlap. */

@@ -9,22 +9,15 @@ export function formatExport(entries: Entry[]) {
   return `${stringifyWithFlags(rows, '\t')}\n`;
 }
 
-/** Accepts UTF-8 and UTF-16, which Windows PowerShell writes, with or without a byte order mark. */
-function decodeFile(bytes: Uint8Array) {
-  const encoding = bytes[0] === 0xff || bytes[1] === 0 ? 'utf-16le' : bytes[0] === 0xfe || bytes[0] === 0 ? 'utf-16be' : 'utf-8';
-  try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
-  } catch {
-    throw new Error('The file is not UTF-8 or UTF-16 text. Save it as UTF-8.');
-  }
-}
-
 function parseRow(row: unknown, index: number): Write {
   // Field names ignore case, as in the CLI, so the output of /v1/kv/?recurse also works.
   const fields = new Map<string, unknown>(Object.entries(row ?? {}).map(([name, value]) => [name.toLowerCase(), value]));
   const key = fields.get('key');
   if (typeof key !== 'string' || !key) throw new Error(`Entry ${index + 1} has no "key".`);
   const invalid = (problem: string) => new Error(`Entry ${index + 1} (${key}): ${problem}.`);
+  if (/\p{Surrogate}/u.test(key)) throw invalid('"key" has half of a surrogate pair');
+  for (const tenancy of ['partition', 'namespace'])
+    if ((fields.get(tenancy) || 'default') !== 'default') throw invalid(`only the default ${tenancy} exists`);
   if (!fields.has('value') && !key.endsWith('/')) throw invalid('"value" is missing; use "" for an empty value');
   const [value, Flags, TTL] = [fields.get('value') ?? '', fields.get('flags') ?? '0', fields.get('ttl') ?? ''];
   // Requiring the padding keeps most plain words from being misread as base64.
@@ -36,8 +29,7 @@ function parseRow(row: unknown, index: number): Write {
   return { key, content: { Value, Flags, TTL } };
 }
 
-export function parseExport(bytes: Uint8Array) {
-  const text = decodeFile(bytes);
+export function parseExport(text: string) {
   if (!text.trim()) throw new Error('The file is empty.');
   try {
     JSON.parse(text); // reports positions in the text as the user has it

@@ -1,4 +1,6 @@
-import { APIError, request, send, type Params, type RequestOptions } from '../../api/client';
+import { APIError, request, send, toAPIError, type Params, type RequestOptions } from '../../api/client';
+import { token } from '../../api/token';
+import { settings } from '../../app/settings';
 import { fromBase64 } from './encoding';
 import { parseWithFlags, stringifyWithFlags } from './flags';
 
@@ -55,12 +57,31 @@ export async function readList<T extends string | Entry>(key: string, params?: P
   const outside = rows.map((row) => (typeof row === 'string' ? row : row.Key)).find((name) => !name.startsWith(key));
   if (outside)
     throw new APIError(400, `The request for ${key} returned ${outside}. Configure the reverse proxy to pass paths unchanged.`);
-  return { rows, filtered: response.headers.has('X-Consul-Results-Filtered-By-ACLs') };
+  // The API does not tell a caller without a token that it has filtered a result.
+  return { rows, filtered: response.headers.has('X-Consul-Results-Filtered-By-ACLs') || (settings.ACLs && !token.peek()) };
 }
 
 export async function readTree(folder: string, params?: Params) {
   const { rows, filtered } = await readList<Entry>(folder, { ...params, recurse: true });
   return { entries: rows.map(withDefaults), filtered };
+}
+
+/** The API returns a name that is not UTF-8 with replacement characters, so it then names another key or none. */
+export const mayBeMangled = (name: string) => name.includes('\uFFFD');
+
+export const mangledNameError = (name: string) =>
+  new Error(`The name of ${name} is not UTF-8, so a browser cannot use it. Move or delete it with the lictor kv command.`);
+
+/** Like readTree, but it refuses a folder in which a name would change. */
+export async function readExactTree(folder: string) {
+  const tree = await readTree(folder);
+  const seen = new Set<string>();
+  for (const { Key } of tree.entries.filter((entry) => mayBeMangled(entry.Key))) {
+    if (seen.has(Key) || !(await readEntry(Key))) throw mangledNameError(Key);
+    seen.add(Key);
+  }
+  if (!tree.entries.length && mayBeMangled(folder)) throw mangledNameError(folder);
+  return tree;
 }
 
 export async function readEntry(key: string, options?: RequestOptions) {
@@ -96,8 +117,7 @@ export function writeOperations(Key: string, content: Content, current: Entry | 
   ];
 }
 
-/** Writes a key if it still equals `current`, where null means that it does not exist. */
-export async function writeEntry(key: string, content: Content, current: Entry | null, note?: string) {
+async function compareAndSet(key: string, content: Content, current: Entry | null, note?: string) {
   const operations = writeOperations(key, content, current);
   if (isDotKey(key) || (current?.Session && txnBody(operations).length <= maxTxnBytes)) {
     await transact(operations, note);
@@ -106,6 +126,16 @@ export async function writeEntry(key: string, content: Content, current: Entry |
   const params = { cas: current?.ModifyIndex ?? 0, flags: content.Flags, ttl: content.TTL || undefined, ...noteParam(note) };
   if (await request<boolean>(kvPath(key), { method: 'PUT', params, body: fromBase64(content.Value) })) return;
   throw new APIError(409, `Not saved: ${key} ${current ? 'was changed or deleted in the meantime' : 'already exists'}.`);
+}
+
+/** Writes a key if it still equals `current`, where null means that it does not exist. */
+export async function writeEntry(key: string, content: Content, current: Entry | null, note?: string) {
+  try {
+    await compareAndSet(key, content, current, note);
+  } catch (error) {
+    // The conflict can be with an earlier attempt whose response was lost.
+    if (toAPIError(error).status !== 409 || !sameContent(await readEntry(key), content)) throw error;
+  }
 }
 
 export async function deleteEntry({ Key, ModifyIndex }: Entry, note?: string) {

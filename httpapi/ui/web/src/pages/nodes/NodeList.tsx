@@ -12,21 +12,24 @@ import { NodeLink } from '../../components/NodeLink';
 import { Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 import { useAgents } from './agents';
+import { useUnchecked } from './useUnchecked';
 
 interface NodePage extends PageCounts {
   /** `Checks` has only the critical and warning ones. */
   Nodes: { Node: Node; Checks: Check[] }[];
 }
 
-function toRow({ Node, Checks }: NodePage['Nodes'][number]) {
+function toRow({ Node, Checks }: NodePage['Nodes'][number], unchecked: Set<string>) {
   const nodeChecks = Checks.filter(isNodeCheck);
   const serviceChecks = Checks.filter((check) => !isNodeCheck(check));
-  return { ...Node, nodeChecks, serviceChecks, status: nodeChecks.length ? statusOf(nodeChecks) : ('passing' as const) };
+  const passing = !nodeChecks.length && !unchecked.has(Node.Node);
+  return { ...Node, nodeChecks, serviceChecks, status: passing ? 'passing' : statusOf(nodeChecks) } as const;
 }
 
 export function NodeList() {
   const query = usePage<NodePage>('/v1/internal/ui/nodes/page', { sortKeys: ['node', 'health', 'service-checks', 'address'] });
   const agents = useAgents(query.data?.Nodes.map((row) => row.Node.Node) ?? []);
+  const unchecked = useUnchecked(query.data?.Nodes.map((row) => row.Node) ?? []);
   const versionColumn = { title: 'Version', class: 'wide-only', cell: (n: Node) => agents?.get(n.Node)?.version };
   return (
     <Page title="Nodes" subtitle={query.data && count(query.data.Total, 'node')}>
@@ -36,7 +39,7 @@ export function NodeList() {
             label="Nodes"
             counts={page}
             paging={query}
-            rows={page.Nodes.map(toRow)}
+            rows={page.Nodes.map((row) => toRow(row, unchecked))}
             rowKey={(n) => n.Node}
             health
             columns={[

@@ -19,8 +19,12 @@ function version({ Release, Tags: { build = '' } }: Member) {
   return `Consul ${build.split(':')[0]}`;
 }
 
-/** Selects members by name. Special characters become wildcards, which need no quoting and at worst select a few more. */
-const nameFilter = (names: string[]) => `Name matches "^(${names.map((name) => name.replace(/[^\w-]/gu, '.')).join('|')})$"`;
+/** Selects rows by a name. Special characters become wildcards, which need no quoting and at worst select a few more. */
+export const nameFilter = (field: string, names: string[]) =>
+  `${field} matches "^(${names
+    .toSorted()
+    .map((name) => name.replace(/[^\w-]/gu, '.'))
+    .join('|')})$"`;
 
 /**
  * Describes the agents of the given nodes, by node name. External nodes are missing. The result is undefined for another
@@ -29,7 +33,7 @@ const nameFilter = (names: string[]) => `Name matches "^(${names.map((name) => n
 export function useAgents(nodes: string[]) {
   const local = route.value.dc === settings.Datacenter;
   const members = useQuery<Member[]>(local && nodes.length ? '/v1/agent/members' : null, {
-    params: { releases: true, filter: nameFilter(nodes.toSorted()) },
+    params: { releases: true, filter: nameFilter('Name', nodes) },
     poll: 10_000,
   });
   const leader = useQuery<string>(local ? '/v1/status/leader' : null, { poll: 3000 });

@@ -9,7 +9,7 @@ interface Report {
 
 /** Warns if the latest replica verification found a difference. It shows nothing otherwise, also without permission. */
 export function Replicas() {
-  const { data } = useQuery<Report>('/v1/operator/verify', { poll: 15_000 });
+  const { data } = useQuery<Report>('/v1/operator/verify', { poll: 15_000, stopIfDenied: true });
   if (data?.Status !== 'different') return null;
   return (
     <div class="notice critical" role="alert">

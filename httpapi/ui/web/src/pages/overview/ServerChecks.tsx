@@ -28,7 +28,7 @@ function Unassigned({ Checks, ConsulESM }: Report) {
 
 /** Shows the checks of external nodes and cluster registrations. It is hidden if they are unused, and without permission. */
 export function ServerChecks() {
-  const { data, error } = useQuery<Report>('/v1/operator/server-checks', { poll: 10_000 });
+  const { data, error } = useQuery<Report>('/v1/operator/server-checks', { poll: 10_000, stopIfDenied: true });
   const servers = data?.Servers ?? [];
   if (!data || error || !(servers.length || data.Checks || data.Heartbeats)) return null;
   return (

@@ -1,30 +1,29 @@
 import { useQuery, type Query } from '../../api/useQuery';
+import type { Counts } from '../../catalog/health';
+import { StatusCounts } from '../../catalog/Status';
+import type { PageCounts } from '../../catalog/usePage';
 import { Badge } from '../../components/Badge';
 import { count } from '../../components/format';
 import type { AutopilotState } from './autopilot';
 import { QueryCard } from './QueryCard';
 
-type HealthCount = Record<'Total' | 'Passing' | 'Warning' | 'Critical', number>;
-
-function Health({ counts }: { counts: HealthCount[] }) {
-  const sum = (field: keyof HealthCount) => counts.reduce((total, row) => total + row[field], 0);
+function Health({ total, counts: { critical, warning, maintenance } }: { total: number; counts: Counts }) {
   return (
     <>
-      <p class="figure">{sum('Total').toLocaleString()}</p>
-      <p class="tags">
-        {sum('Critical') > 0 && <Badge tone="critical">{sum('Critical')} critical</Badge>}
-        {sum('Warning') > 0 && <Badge tone="warning">{sum('Warning')} warning</Badge>}
-        {sum('Passing') === sum('Total') && <Badge tone="passing">All passing</Badge>}
+      <p class="figure">{total.toLocaleString()}</p>
+      <p>
+        <StatusCounts counts={{ critical, warning, maintenance }} none="None failing" />
       </p>
     </>
   );
 }
 
+const totalsOnly = { params: { limit: 1 }, poll: 10_000, stopIfDenied: true };
+
 export function Summary({ autopilot }: { autopilot: Query<AutopilotState> }) {
-  const catalog = useQuery<Record<'Nodes' | 'Services', HealthCount[]>>('/v1/internal/ui/catalog-overview', {
-    params: { totals: true },
-    poll: 10_000,
-  });
+  // The totals come from the endpoints of the two lists, so that all pages agree.
+  const nodes = useQuery<PageCounts>('/v1/internal/ui/nodes/page', totalsOnly);
+  const services = useQuery<{ InstanceCount: number; Health: Counts }>('/v1/internal/ui/services/page', totalsOnly);
   return (
     <div class="overview-tiles">
       <QueryCard title="Leader" query={autopilot} needs="operator:read">
@@ -45,11 +44,11 @@ export function Summary({ autopilot }: { autopilot: Query<AutopilotState> }) {
           </>
         )}
       </QueryCard>
-      <QueryCard title="Nodes" query={catalog} needs="operator:read">
-        {({ Nodes }) => <Health counts={Nodes} />}
+      <QueryCard title="Nodes" query={nodes} needs="node:read">
+        {(page) => <Health total={page.Total} counts={page.Statuses} />}
       </QueryCard>
-      <QueryCard title="Service instances" query={catalog} needs="operator:read">
-        {({ Services }) => <Health counts={Services} />}
+      <QueryCard title="Service instances" query={services} needs="service:read">
+        {(page) => <Health total={page.InstanceCount} counts={page.Health} />}
       </QueryCard>
     </div>
   );

@@ -1,10 +1,10 @@
-import { useQuery } from '../../api/useQuery';
 import { useWatch } from '../../api/useWatch';
 import { Page } from '../../components/Page';
-import type { AutopilotState } from './autopilot';
+import { useAutopilot } from './autopilot';
 import { Backup, backupService } from './Backup';
 import { Charts } from './Charts';
 import type { Check } from './check';
+import { Drained } from './Drained';
 import { FailingChecks } from './FailingChecks';
 import './overview.css';
 import { RecentChanges, useRecentHistory } from './RecentChanges';
@@ -13,9 +13,10 @@ import { Security } from './Security';
 import { ServerChecks } from './ServerChecks';
 import { Servers } from './Servers';
 import { Summary } from './Summary';
+import { UnreachableServers } from './UnreachableServers';
 
 export default function Overview() {
-  const autopilot = useQuery<AutopilotState>('/v1/operator/autopilot/state', { poll: 4000 });
+  const autopilot = useAutopilot();
   const checks = useWatch<{ checks: Check; 'service-checks': Check }>({
     checks: ['critical', 'warning'],
     'service-checks': backupService,
@@ -24,9 +25,11 @@ export default function Overview() {
   return (
     <Page title="Overview">
       <div class="stack overview">
+        <UnreachableServers />
         <Replicas />
         <FailingChecks query={checks} history={history} />
         <Summary autopilot={autopilot} />
+        <Drained query={checks} history={history} />
         <RecentChanges history={history} />
         <Charts autopilot={autopilot} />
         <Servers autopilot={autopilot} />

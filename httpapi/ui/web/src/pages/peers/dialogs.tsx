@@ -30,15 +30,15 @@ function PeerForm({ existing, taken, action, onSubmit, onClose, children }: Form
   const isRenewal = existing && existing.State !== 'TERMINATED';
   const unset = isRenewal ? `Keep it ${existing.Mesh ? 'on' : 'off'}` : 'The servers’ default (peering.mesh_by_default)';
   async function submit() {
-    const PeerName = name.trim();
-    if (taken?.includes(PeerName))
-      throw new Error(`Peer ${PeerName} already exists. Choose another name, or renew the peering on its page.`);
-    await onSubmit({ PeerName, Meta: existing?.Meta, Mesh: mesh === 'unset' ? undefined : mesh === 'on' });
+    if (taken?.includes(name))
+      throw new Error(`Peer ${name} already exists. Choose another name, or renew the peering on its page.`);
+    await onSubmit({ PeerName: name, Meta: existing?.Meta, Mesh: mesh === 'unset' ? undefined : mesh === 'on' });
   }
   return (
-    <Form onSubmit={() => run(submit)}>
+    <Form error={error} onSubmit={() => run(submit)}>
       <TextField
         label="Peer name"
+        refusal={/^Peer .* already exists|valid peer name/}
         hint="Your name for the other cluster: lowercase letters, digits and hyphens."
         required
         disabled={Boolean(existing)}
@@ -104,6 +104,7 @@ export function TokenDialog(props: Props) {
       <PeerForm {...props} action="Generate" onSubmit={generate}>
         <TextField
           label="External server addresses"
+          refusal={/server address/}
           hint="Optional, for servers behind NAT or a load balancer: HOST:PORT of the grpc_tls port, separated by commas."
           value={addresses}
           onChange={setAddresses}
@@ -126,6 +127,7 @@ export function EstablishDialog(props: Props) {
       <PeerForm {...props} action="Establish" onSubmit={establish}>
         <TextField
           label="Peering token"
+          refusal={/decode token|peering token/}
           hint="Generate it in the other cluster."
           secret
           required

@@ -45,6 +45,8 @@ function TemplateFields({
         <div class="grid">
           <TextField
             label="Regular expression"
+            refusal={/Regexp/}
+            exact
             hint="Optional. The fields below can use ${match(1)}, ${name.full} and ${name.suffix}."
             value={value.Regexp}
             onChange={(Regexp) => onChange({ ...value, Regexp })}
@@ -72,11 +74,12 @@ export function QueryForm({ initial }: { initial: PreparedQuery }) {
     navigate(href('queries', id));
   }
   return (
-    <Form onSubmit={() => run(save)}>
+    <Form error={error} onSubmit={() => run(save)}>
       <Card>
         <div class="grid">
           <TextField
             label="Name"
+            refusal={/existing query name|: Name: /}
             hint={`Resolves as NAME.query.${settings.Domain}`}
             required={!draft.Session && !draft.Template.Type}
             value={draft.Name}
@@ -84,12 +87,14 @@ export function QueryForm({ initial }: { initial: PreparedQuery }) {
           />
           <TextField
             label="DNS TTL"
+            refusal={/DNS\.TTL/}
             hint="Optional, for example 10s."
             value={draft.DNS.TTL}
             onChange={(TTL) => update({ DNS: { ...draft.DNS, TTL } })}
           />
           <TextField
             label="Session ID"
+            refusal={/invalid session/}
             hint="Optional. The query ends with this session."
             value={draft.Session}
             onChange={(Session) => update({ Session })}

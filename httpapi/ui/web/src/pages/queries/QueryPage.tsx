@@ -4,6 +4,7 @@ import { useQuery } from '../../api/useQuery';
 import { href, navigate, route } from '../../app/router';
 import { settings } from '../../app/settings';
 import { IfAllowed } from '../../auth/IfAllowed';
+import { metaTerms } from '../../catalog/names';
 import { Tags } from '../../components/Badge';
 import { CopyButton } from '../../components/CopyButton';
 import { confirmAction } from '../../components/Dialog';
@@ -22,6 +23,8 @@ async function remove(query: PreparedQuery) {
   navigate(href('queries'));
 }
 
+const list = (items?: string[] | null) => Boolean(items?.length) && <Tags tags={items} />;
+
 function Definition({ query }: { query: PreparedQuery }) {
   const { Service } = query;
   const dnsName = `${query.Template.Type ? `${query.Name}*` : query.Name || query.ID}.query.${route.value.dc}.${settings.Domain}`;
@@ -30,7 +33,13 @@ function Definition({ query }: { query: PreparedQuery }) {
       <Facts
         facts={[
           ['Service', Service.Service],
-          ['Tags', Boolean(Service.Tags?.length) && <Tags tags={Service.Tags} />],
+          ['Tags', list(Service.Tags)],
+          ['Service metadata', list(metaTerms(Service.ServiceMeta ?? null))],
+          ['Node metadata', list(metaTerms(Service.NodeMeta ?? null))],
+          ['Ignored checks', list(Service.IgnoreCheckIDs)],
+          ['Instances', Service.Connect && 'Mesh-capable only'],
+          ['Regular expression', query.Template.Type && query.Template.Regexp && <code>{query.Template.Regexp}</code>],
+          ['Empty tags', query.Template.Type && query.Template.RemoveEmptyTags && 'Removed'],
           ['Health', Service.OnlyPassing ? 'Passing only' : 'Passing or warning'],
           ['Near', Service.Near],
           ['Failover', describeFailover(Service.Failover)],

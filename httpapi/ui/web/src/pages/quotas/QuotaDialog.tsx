@@ -42,9 +42,9 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
   }
   return (
     <Dialog scope="datacenter" title={quota ? `Edit quota ${quota.Name}` : 'Create quota'} onClose={onClose}>
-      <Form onSubmit={() => run(save)}>
-        {!quota && <TextField label="Name" required value={name} onChange={setName} />}
-        <TextField label="Description" value={description} onChange={setDescription} />
+      <Form error={error} onSubmit={() => run(save)}>
+        {!quota && <TextField label="Name" refusal={/^A quota named/} required value={name} onChange={setName} />}
+        <TextField label="Description" exact value={description} onChange={setDescription} />
         <div class="quota-fields">
           <Select
             label="Applies to"
@@ -64,6 +64,7 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
         </div>
         <TextField
           label={label}
+          refusal={new RegExp(field)}
           placeholder={all}
           value={subjects[kind] ?? ''}
           onChange={(text) => setSubjects({ ...subjects, [kind]: text })}
@@ -73,6 +74,7 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
             <TextField
               key={limit}
               label={limits[limit].title}
+              refusal={new RegExp(`^${limits[limit].title} must|${limit} must`)}
               placeholder="No limit"
               hint={limit === 'MaxBytes' ? 'Such as 512 KiB or 10 MiB.' : undefined}
               value={inputOf(limit)}

@@ -82,6 +82,8 @@ export function parseLimit(limit: Limit, input: string) {
   const [, number, unit] = /^\s*(\d+(?:\.\d+)?)\s*([a-z]*)\s*$/i.exec(input) ?? [];
   if (limit !== 'MaxBytes') {
     if (!number || unit) throw new Error(`${limits[limit].title} must be a number, or empty for no limit.`);
+    if (!limit.endsWith('Rate') && !Number.isSafeInteger(Number(number)))
+      throw new Error(`${limits[limit].title} must be a whole number.`);
     return Number(number);
   }
   const power = byteUnits.findIndex((name) => name.toLowerCase() === (unit || 'B').toLowerCase());

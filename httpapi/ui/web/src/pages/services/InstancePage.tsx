@@ -1,7 +1,6 @@
 import { href } from '../../app/router';
 import { Checks } from '../../catalog/Checks';
 import { Copyable, DNSName, Pairs } from '../../catalog/Details';
-import { statusOf } from '../../catalog/health';
 import { HealthAge } from '../../catalog/history/Age';
 import type { History } from '../../catalog/history/events';
 import { HistoryList } from '../../catalog/history/HistoryList';
@@ -11,7 +10,7 @@ import { ifSynced, SyncStoppedNotices } from '../../catalog/KubernetesSync';
 import { MaintenanceButton, MaintenanceNotices } from '../../catalog/Maintenance';
 import { formatWeights, hostPort, instanceAddress, instanceHref, instanceLocality, kindTitles } from '../../catalog/names';
 import { origin, OriginBadge } from '../../catalog/Origin';
-import { StatusBadge } from '../../catalog/Status';
+import { InstanceBadge } from '../../catalog/Status';
 import { TabPanels } from '../../catalog/TabPanels';
 import { Tags } from '../../components/Badge';
 import { Card, Facts, Page } from '../../components/Page';
@@ -32,7 +31,7 @@ function InstanceFacts({ entry, history }: { entry: MeshEntry; history?: History
           [
             'Health',
             <>
-              <StatusBadge status={statusOf(entry.Checks)} /> <HealthAge history={history} subject={entry} />
+              <InstanceBadge entry={entry} /> <HealthAge history={history} subject={entry} />
             </>,
           ],
           ['Node', <a href={href('nodes', Node.Node)}>{Node.Node}</a>],

@@ -1,5 +1,3 @@
-import { token } from '../../../api/token';
-import { settings } from '../../../app/settings';
 import type { Location } from '../paths';
 import type { PlannedWrite } from '../plan';
 import { contentOf, readTree, sameContent, type Entry } from '../store';
@@ -25,10 +23,9 @@ export const kindOf = ({ source, target }: Difference) => (!target ? 'create' : 
 
 async function readSide({ dc, folder }: Location) {
   const { entries, filtered } = await readTree(folder, { dc });
-  // The API does not tell a caller without a token that it has filtered a result.
   return {
     keys: new Map(entries.map((entry) => [entry.Key.slice(folder.length), entry])),
-    filtered: filtered || (settings.ACLs && !token.peek()),
+    filtered,
   };
 }
 

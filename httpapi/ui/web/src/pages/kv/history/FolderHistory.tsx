@@ -1,5 +1,7 @@
+import { useState } from 'preact/hooks';
 import { useQuery } from '../../../api/useQuery';
 import { useQueryParam } from '../../../app/router';
+import { IfAllowed } from '../../../auth/IfAllowed';
 import { matches, Search } from '../../../components/Form';
 import { Card } from '../../../components/Page';
 import { Empty, QueryState } from '../../../components/States';
@@ -7,11 +9,14 @@ import { Table } from '../../../components/Table';
 import { historyHref, keyHref } from '../paths';
 import { historyPath, type Revision } from './api';
 import { revisionColumns } from './columns';
+import type { Target } from './rollbackPlan';
 import { Settings } from './Settings';
+import { UndoDialog, undoTarget } from './UndoDialog';
 
 export function FolderHistory({ folder }: { folder: string }) {
   const query = useQuery<Revision[]>(historyPath('deleted', folder), { blocking: true });
   const [search, setSearch] = useQueryParam('filter');
+  const [undoing, setUndoing] = useState<Target>();
   return (
     <>
       <Settings folder={folder} />
@@ -38,11 +43,27 @@ export function FolderHistory({ folder }: { folder: string }) {
                   ),
                 },
                 ...revisionColumns,
+                {
+                  title: 'Actions',
+                  class: 'end',
+                  cell: (deletion) => (
+                    <IfAllowed to={[['key', 'write', deletion.Key]]}>
+                      <button
+                        class="small"
+                        aria-label={`Undo the deletion of ${deletion.Key}`}
+                        onClick={() => setUndoing(undoTarget(deletion, deletions))}
+                      >
+                        Undo
+                      </button>
+                    </IfAllowed>
+                  ),
+                },
               ]}
             />
           )}
         </QueryState>
       </Card>
+      {undoing && <UndoDialog target={undoing} onClose={() => setUndoing(undefined)} />}
     </>
   );
 }

@@ -30,6 +30,12 @@ export function NoteField({ name, recursive, onChange }: Props) {
     onChange(text);
   }
   return (
-    <TextField label="Change note" hint="Optional. Shown in the history; at most 256 bytes." value={note} onChange={change} />
+    <TextField
+      label="Change note"
+      exact
+      hint="Optional. Shown in the history; at most 256 bytes."
+      value={note}
+      onChange={change}
+    />
   );
 }

@@ -2,15 +2,11 @@ import { useState } from 'preact/hooks';
 import { useAction } from '../../../api/useAction';
 import { Dialog } from '../../../components/Dialog';
 import { Checkbox, Form, TextField } from '../../../components/Form';
-import { count } from '../../../components/format';
+import { count, formatInputTime } from '../../../components/format';
 import { ErrorNotice } from '../../../components/States';
 import { useCloseSignal } from '../useCloseSignal';
 import { parseTarget, readPlan, type Plan, type Target } from './rollbackPlan';
 import { RollbackReview } from './RollbackReview';
-
-/** Formats a time in the browser's time zone as YYYY-MM-DD HH:MM:SS. */
-const localTime = (time: Date) =>
-  new Date(time.getTime() - time.getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace('T', ' ');
 
 const shortcuts = [
   ['5 minutes ago', 5],
@@ -37,12 +33,13 @@ export function RollbackDialog({ folder, onClose }: { folder: string; onClose: (
       {preview ? (
         <RollbackReview {...preview} onBack={() => setPreview(undefined)} onRerun={() => run(load)} onClose={onClose} />
       ) : (
-        <Form onSubmit={() => run(load)}>
+        <Form error={error} onSubmit={() => run(load)}>
           <p>
             Deleted keys come back, changed keys revert, and keys created later are deleted. This needs history for the folder.
           </p>
           <TextField
             label="Time or index"
+            refusal={/^Enter a time/}
             required
             placeholder="YYYY-MM-DD HH:MM:SS"
             hint="A time in your time zone, an RFC 3339 time, or a Raft index such as a revision number."
@@ -55,7 +52,7 @@ export function RollbackDialog({ folder, onClose }: { folder: string; onClose: (
                 key={title}
                 type="button"
                 class="small"
-                onClick={() => setInput(localTime(new Date(Date.now() - minutes * 60_000)))}
+                onClick={() => setInput(formatInputTime(new Date(Date.now() - minutes * 60_000)))}
               >
                 {title}
               </button>

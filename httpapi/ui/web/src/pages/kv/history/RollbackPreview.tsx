@@ -138,7 +138,15 @@ export function RollbackPreview({ to, plan }: { to: string; plan: Plan }) {
         ]}
       />
       {isComplete(plan) && !plan.Skipped.length && (
-        <Empty title="Nothing to roll back">The history shows no change to undo since then.</Empty>
+        <Empty title="Nothing to roll back">
+          The folder is as it was then. Keys that were created later and then deleted do not come back: for those, choose Undo
+          under Deleted keys on the History tab.
+        </Empty>
+      )}
+      {!Changes.length && (plan.Incomplete || plan.Unreachable.length > 0) && (
+        <Empty title="The history does not reach back that far">
+          Choose a later time. To undo a deletion, choose Undo under Deleted keys on the History tab.
+        </Empty>
       )}
       <KeyTable
         label="Plan"

@@ -42,9 +42,11 @@ export function RollbackReview({ target, plan, onBack, onRerun, onClose }: Props
         {total > 0 && <NoteField recursive name={target.folder} onChange={setNote} />}
         <div class="row end">
           <button onClick={onBack}>Back</button>
-          <button class="danger" disabled={!total} onClick={() => run(apply)}>
-            Roll back {count(total, 'key')}
-          </button>
+          {total > 0 && (
+            <button class={target.deletedKeys ? 'primary' : 'danger'} onClick={() => run(apply)}>
+              {target.deletedKeys ? 'Restore' : 'Roll back'} {count(total, 'key')}
+            </button>
+          )}
         </div>
       </>
     );
@@ -61,7 +63,8 @@ export function RollbackReview({ target, plan, onBack, onRerun, onClose }: Props
       <ErrorNotice error={error} />
       {remaining && isComplete(remaining) && (
         <div class="notice passing">
-          The folder now equals the target{remaining.Skipped.length > 0 && ', apart from the keys of live processes'}.
+          {target.deletedKeys ? 'The deleted keys are back' : 'The folder now equals the target'}
+          {remaining.Skipped.length > 0 && ', apart from the keys of live processes'}.
         </div>
       )}
       <GapWarnings plan={remaining ?? plan} />

@@ -53,13 +53,21 @@ export function SettingDialog({ folder, setting, settings, onClose }: Props) {
   }
   return (
     <Dialog scope="datacenter" title={setting ? 'Edit history limits' : 'Enable history'} onClose={onClose}>
-      <Form onSubmit={() => run(save)}>
+      <Form error={error} onSubmit={() => run(save)}>
         <div class="notice warning">
           Anyone who can read a key can read its old values, including secrets. Revisions beyond these limits are deleted.
         </div>
-        <TextField label="Prefix" placeholder="All keys" disabled={Boolean(setting)} value={prefix} onChange={setPrefix} />
+        <TextField
+          label="Prefix"
+          refusal={/^This prefix/}
+          placeholder="All keys"
+          disabled={Boolean(setting)}
+          value={prefix}
+          onChange={setPrefix}
+        />
         <TextField
           label="Revisions per key"
+          refusal={/^Revisions per key|MaxRevisions/}
           placeholder={String(effective?.MaxRevisions ?? 20)}
           pattern="\s*\d*\s*"
           value={revisions}

@@ -1,6 +1,6 @@
 import { href } from '../../../app/router';
 import { Badge, type Tone } from '../../../components/Badge';
-import { formatTime } from '../../../components/format';
+import { formatInputTime } from '../../../components/format';
 import type { Column } from '../../../components/Table';
 import type { Attribution, Revision } from './api';
 
@@ -25,7 +25,7 @@ export function Author({ AccessorID, Author }: Attribution) {
 /** A narrow screen has no columns for the author and the note. */
 const timeCell = (revision: Revision) => (
   <>
-    {revision.Time ? formatTime(revision.Time) : '–'}
+    {revision.Time ? formatInputTime(new Date(revision.Time)) : '–'}
     <div class="narrow-only kv-name">
       {(revision.AccessorID || revision.Author) && <Author {...revision} />}
       <div class="muted">{revision.Note}</div>

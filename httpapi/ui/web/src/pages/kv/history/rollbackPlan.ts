@@ -38,6 +38,8 @@ export interface Target {
   to: string;
   /** Also change the keys of live processes. */
   includeLive: boolean;
+  /** Limits the plan to restoring these keys. */
+  deletedKeys?: Set<string>;
 }
 
 /** Reports whether the folder equals the target, apart from the skipped keys. */
@@ -83,8 +85,22 @@ async function requestWithRetries<T>(path: string, options: RequestOptions, stop
   }
 }
 
+/** A key that was written again after its deletion keeps the new value. */
+function restoringOnly(keys: Set<string>, plan: Plan): Plan {
+  const selected = (key: string) => keys.has(key);
+  return {
+    Changes: plan.Changes.filter(({ Key, Action }) => Action === 'restore' && selected(Key)),
+    Skipped: plan.Skipped.filter(({ Key }) => selected(Key)),
+    Denied: plan.Denied.filter(selected),
+    Unreachable: plan.Unreachable.filter(selected),
+    UnknownTTL: plan.UnknownTTL.filter(selected),
+    Incomplete: plan.Incomplete,
+  };
+}
+
 /** Reads all pages of a plan. */
-export async function readPlan({ folder, to, includeLive }: Target, signal: AbortSignal, onProgress?: (changes: number) => void) {
+export async function readPlan(target: Target, signal: AbortSignal, onProgress?: (changes: number) => void) {
+  const { folder, to, includeLive, deletedKeys } = target;
   const plan: Plan = { Changes: [], Skipped: [], Denied: [], Unreachable: [], UnknownTTL: [], Incomplete: false };
   let after: string | undefined;
   do {
@@ -99,7 +115,7 @@ export async function readPlan({ folder, to, includeLive }: Target, signal: Abor
     after = page.Next;
     onProgress?.(plan.Changes.length);
   } while (after);
-  return plan;
+  return deletedKeys ? restoringOnly(deletedKeys, plan) : plan;
 }
 
 function* batches(changes: Change[]) {
