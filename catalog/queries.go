@@ -38,7 +38,7 @@ type Nodes struct {
 
 	NearNamed bool `msg:"NearNamed,omitempty"` // the client named the Near node, which is ignored without node:read; false for the agent's own node
 
-	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer
 }
 
 // OnNode requests a node, by name or ID, with its instances. For a missing node, NodeQuery returns nil and NodeServicesQuery
@@ -50,7 +50,7 @@ type OnNode struct {
 	KeepNilTags        bool `msg:"KeepNilTags,omitempty"`        // do not turn nil tags into an empty list
 	MergeCentralConfig bool `msg:"MergeCentralConfig,omitempty"` // see CentralConfig
 
-	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer
 }
 
 // ProxyOnNode requests one instance by its ID, and its node by name or ID. It requires service:read on the instance. The result's node
@@ -87,7 +87,7 @@ type Services struct {
 	NodeMeta Pairs
 	Filter   string // applied to each instance as a ServiceNode
 
-	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer
 }
 
 // ServiceTags maps each service name to the sorted, distinct tags of its instances.
@@ -118,7 +118,7 @@ type ServiceNodes struct {
 
 	NearNamed bool `msg:"NearNamed,omitempty"` // as in Nodes
 
-	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer
 }
 
 // GatewayServices requests the services behind a gateway.
@@ -156,7 +156,7 @@ type ServiceHealth struct {
 
 	NearNamed bool `msg:"NearNamed,omitempty"` // as in Nodes
 
-	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer
 }
 
 // An Entry is an instance with its node and the checks that determine its health: node checks first, then its own.
@@ -173,7 +173,7 @@ type NodeChecks struct {
 
 	KeepNilTags bool `msg:"KeepNilTags,omitempty"` // as in OnNode
 
-	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer
 }
 
 // ServiceChecks requests the checks of a service's instances on nodes that match NodeMeta.
@@ -185,7 +185,7 @@ type ServiceChecks struct {
 
 	NearNamed bool `msg:"NearNamed,omitempty"` // as in Nodes
 
-	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer
 }
 
 // ChecksInState requests the checks with the status State on nodes that match NodeMeta.
@@ -197,7 +197,7 @@ type ChecksInState struct {
 
 	NearNamed bool `msg:"NearNamed,omitempty"` // as in Nodes
 
-	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer; see PeerQuery
+	Peer string `msg:"Peer,omitempty"` // read the rows imported from this peer
 }
 
 // AnyState is the value of ChecksInState.State that matches every status.
@@ -216,7 +216,7 @@ type AddressOwners struct {
 type VirtualAddress struct {
 	Service string
 
-	Peer string `msg:"Peer,omitempty"` // of a service imported from this peer; see PeerQuery
+	Peer string `msg:"Peer,omitempty"` // of a service imported from this peer
 }
 
 // Count is the argument of UsageQuery.
