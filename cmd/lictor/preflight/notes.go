@@ -133,6 +133,9 @@ func meshNotes() []Note {
 		{ID: "jwks-host-name", Area: mesh, When: Before, Impact: Breaking, applies: trustsCAForKeys,
 			Text: "If a JWT provider has `TrustedCA`, make sure that its server's certificate has the host of the `URI`. " +
 				"Envoy now verifies that name, and otherwise rejects the provider's tokens."},
+		{ID: "bootstrap-templates", Area: mesh, When: Before, Impact: Breaking, applies: templatesLimitRegexps,
+			Text: "If `envoy_bootstrap_json_tpl` does not raise `re2.max_program_size.error_level`, set that to 1048576 in its `layered_runtime`, " +
+				"and restart Envoy. Rules on paths and headers now use larger expressions, and Envoy refuses every request if it rejects one."},
 		{ID: "company-certificates", Area: mesh, When: Before, Impact: Breaking, applies: hasRootWithChain,
 			Text: "If the mesh's CA is below another root, give callers that use other certificates of that root a mesh certificate. Envoy no longer admits them."},
 		{ID: "invalid-intentions", Area: mesh, When: Before, Impact: Breaking, applies: hasRefusedIntentions,
@@ -140,7 +143,8 @@ func meshNotes() []Note {
 				"It stays stored, but cannot be written again."},
 		{ID: "escaped-paths", Area: mesh, When: Before, Impact: Breaking, applies: ifProxies(catalog.ConnectProxy, catalog.APIGateway),
 			Text: "If callers send `..%2F` to a service or API gateway with rules on paths, change them, because such requests are now refused. " +
-				"A deny of a path also matches it with `//` or `%2F`, and API gateways normalize paths."},
+				"A deny of a path also matches it with `//` or `%2F`, and API gateways normalize paths. " +
+				"A deny of a header's value also matches it in a list, such as `other,value`."},
 		{ID: "ipv6-redirect", Area: mesh, When: Before, Impact: Breaking, applies: ifProxies(catalog.ConnectProxy),
 			Text: "If other hosts reach a service's own port over IPv6, add `-exclude-inbound-port` to its `connect redirect-traffic`. " +
 				"The command now closes that port."},
