@@ -19,6 +19,15 @@ func isOpenOnPublicAddress(k *Cluster) bool {
 	return s.ServerMode && s.BindAddr == anyIPv4 && config.IsInternetAddr(address) && !protected
 }
 
+// gossipsOpenlyOnPublicAddress takes this agent's address as a sign that other hosts of its datacenter have a public one.
+func gossipsOpenlyOnPublicAddress(k *Cluster) ([]string, error) {
+	address, _ := netip.ParseAddr(k.running.AdvertiseAddrLAN) // an invalid one is not public
+	if config.IsInternetAddr(address) && !k.encrypted {
+		return nil, errUndecided
+	}
+	return nil, nil
+}
+
 // advertisesFamilyKey finds the keys for one IP version that took the place of a specific bind_addr.
 func advertisesFamilyKey(k *Cluster) ([]string, error) {
 	if k.Files == nil {

@@ -150,6 +150,10 @@ func hasServerWithoutACLs(k *Cluster) ([]string, error) {
 	if len(closed) == 0 {
 		return nil, err
 	}
+	mayLackPolicy := k.running.ServerMode && k.running.ACLsEnabled && k.mayInheritACLs()
+	if mayLackPolicy && len(closed) > 1 && len(open) == 0 { // gossip does not show the default policy of the others
+		return nil, errUndecided
+	}
 	return found("servers without ACLs beside servers with ACLs", open), err
 }
 

@@ -32,6 +32,9 @@ func startNotes() []Note {
 			applies: mayRefuseToStart("advertise_addr", isOpenOnPublicAddress),
 			Text: "If a server chooses a public address by itself, it starts only if it is [protected](docs/operations/deployment.md#advertise-address). " +
 				"Set `advertise_addr` to confirm the address."},
+		{ID: "public-clients", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true, applies: gossipsOpenlyOnPublicAddress,
+			Text: "If client agents choose a public address by themselves and have no gossip key, those with an empty data directory no longer start. " +
+				"Set `advertise_addr` in the configuration for new hosts and containers."},
 		{ID: "plaintext-grpc", Area: agents, When: Before, Impact: Blocking, onlyUpgrade: true,
 			applies: mayRefuseToStart("ports.grpc_tls", servesPlaintextDespiteVerification),
 			Text: "If `verify_incoming` applies to gRPC and only `ports.grpc` is set, the agent [may refuse to start](docs/mesh/envoy.md#ports). " +
@@ -72,6 +75,8 @@ func aclNotes() []Note {
 			Text: "If a proxy is registered with [Envoy overrides or extensions](docs/operations/security.md#strict-permissions), " +
 				"its next registration needs `mesh:write`. Move the setting to a config entry and register the proxy again, or give its token that permission. " +
 				"To keep the former behavior, set `acl.enable_strict_permissions = false` on every agent, and pass such files to the check."},
+		{ID: "strict-service-defaults", Area: acls, When: Before, Impact: Breaking, applies: ifServiceDefaultsOverride,
+			Text: "If a token adds or changes Envoy extensions or overrides in `service-defaults`, give it `mesh:write`. Stored entries stay."},
 		{ID: "client-acl-settings", Area: acls, When: Before, Impact: Breaking, applies: hasClientWithoutACLSettings,
 			Text: "If the servers deny by default and a client agent omits `acl.enabled` or `acl.default_policy`, some of its callers need a token. " +
 				"Give one to those that deregister, replace, drain or fail a registration, to Envoy, and to `leave`, `force-leave`, `maint` and `acl set-agent-token`. " +

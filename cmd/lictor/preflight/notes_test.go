@@ -28,6 +28,9 @@ func agentCases() map[string][]noteCase {
 		script      = `{"Check":{"CheckID":"disk"},"ChkType":{"ScriptArgs":["df"]}}`
 		local       = "enable_local_script_checks = true\n"
 	)
+	unencrypted := func(address string) fixture {
+		return fixture{"/v1/agent/self": fmt.Sprintf(`{"Stats":{"build":{"lictor":"0.12.0"}},"DebugConfig":{"AdvertiseAddrLAN":%q}}`, address)}
+	}
 	stored := func(hcl string) fixture { return fixture{storedCheck: script, configFile: hcl} }
 	return map[string][]noteCase{
 		"acl-enabled": {
@@ -37,6 +40,9 @@ func agentCases() map[string][]noteCase {
 		"public-address": {
 			unchecked(withoutACLs(public), "advertise_addr"), clean(withoutACLs(public).with(files(""))), clean(fixture{debugConfig: public}),
 			clean(onClient(public)), clean(withoutACLs(`"BindAddr":"0.0.0.0","AdvertiseAddrLAN":"10.0.0.1"`)),
+		},
+		"public-clients": {
+			manual(unencrypted("203.0.113.5")), clean(unencrypted("10.0.0.1")), clean(onClient(public)),
 		},
 		"plaintext-grpc": {
 			unchecked(onClient(grpc+"-1"), "ports.grpc_tls"), unchecked(withoutACLs(grpc+"8503"), "ports.grpc_tls"), clean(onClient(grpc + "8503")),
@@ -74,6 +80,8 @@ func agentCases() map[string][]noteCase {
 }
 
 func aclCases() map[string][]noteCase {
+	const lua = `"EnvoyExtensions":[{"Name":"builtin/lua"}]`
+	allowing := fixture{debugConfig: `"ACLDefaultPolicy":"allow"`, "/v1/agent/members": members("1", "1")}
 	rule := func(selector string) fixture {
 		return fixture{"/v1/acl/binding-rules": fmt.Sprintf(`[{"ID":"1","AuthMethod":"sso","Selector":%q}]`, selector)}
 	}
@@ -93,7 +101,13 @@ func aclCases() map[string][]noteCase {
 			clean(onClient().with(files(`acl { enabled = false }`))), clean(onClient(`"ACLsEnabled":true,"ACLDefaultPolicy":"deny"`)),
 			clean(withoutACLs()), clean(withoutACLs().with(onClient())),
 		},
-		"server-acl-settings": {applies(fixture{"/v1/agent/members": members("1", "0")}, `["s2"]`), clean(nil), clean(withoutACLs())},
+		"server-acl-settings": {
+			applies(fixture{"/v1/agent/members": members("1", "0")}, `["s2"]`), clean(nil), clean(withoutACLs()),
+			manual(allowing), clean(allowing.with(files(`acl { enabled = true default_policy = "allow" }`))),
+		},
+		"strict-service-defaults": {
+			manual(entry("service-defaults", lua)), clean(entry("proxy-defaults", lua)), clean(entry("service-defaults", lua).with(withoutACLs())),
+		},
 		"missing-claims": {
 			applies(rule(`value.email matches "@a$"`), `["sso/1"]`), clean(rule(`value.email == "a"`)),
 			clean(rule(`value.email matches "@a$" or "email" not in value`)), clean(rule(`"email" in value and value.email matches "@a$"`)),

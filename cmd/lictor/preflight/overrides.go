@@ -51,6 +51,18 @@ func overridesLackPermission(k *Cluster) ([]string, error) {
 	return found("proxies with overrides whose tokens lack mesh:write", refused), cmp.Or(servicesErr, err)
 }
 
+// ifServiceDefaultsOverride leaves the decision to the operator, because an entry does not say which token writes it.
+func ifServiceDefaultsOverride(k *Cluster) ([]string, error) {
+	if !k.hasACLs || k.setsKey("acl.enable_strict_permissions") {
+		return nil, nil
+	}
+	overrides, err := k.centralOverrides(configentry.ServiceDefaults)
+	if len(overrides) > 0 {
+		return nil, errUndecided
+	}
+	return nil, err
+}
+
 // setsKey reports whether the agent's files were given, and set a key.
 func (k *Cluster) setsKey(key string) bool {
 	if k.Files == nil {
@@ -67,7 +79,7 @@ func (k *Cluster) servicesWithOverrides() (names []string, err error) {
 	if len(proxies) == 0 {
 		return nil, proxiesErr
 	}
-	central, err := k.centralOverrides()
+	central, err := k.centralOverrides(configentry.ProxyDefaults, configentry.ServiceDefaults)
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +91,8 @@ func (k *Cluster) servicesWithOverrides() (names []string, err error) {
 	return slices.Compact(names), proxiesErr
 }
 
-// centralOverrides lists the overrides of all config entries, in the form that they have in a registration.
-func (k *Cluster) centralOverrides() (all []catalog.Override, err error) {
+// centralOverrides lists the overrides of the config entries of some kinds, in the form that they have in a registration.
+func (k *Cluster) centralOverrides(kinds ...string) (all []catalog.Override, firstErr error) {
 	type upstream struct{ EnvoyListenerJSON, EnvoyClusterJSON string }
 	type defaults struct {
 		Config          map[string]any
@@ -90,9 +102,13 @@ func (k *Cluster) centralOverrides() (all []catalog.Override, err error) {
 			Overrides []upstream
 		}
 	}
-	global, globalErr := entries[defaults](k, configentry.ProxyDefaults)
-	services, err := entries[defaults](k, configentry.ServiceDefaults)
-	for _, d := range slices.Concat(global, services) {
+	var stored []defaults
+	for _, kind := range kinds {
+		ofKind, err := entries[defaults](k, kind)
+		stored = append(stored, ofKind...)
+		firstErr = cmp.Or(firstErr, err)
+	}
+	for _, d := range stored {
 		merged := catalog.Proxy{Config: d.Config, EnvoyExtensions: d.EnvoyExtensions}
 		for _, u := range append(d.UpstreamConfig.Overrides, d.UpstreamConfig.Defaults) {
 			settings := map[string]any{"envoy_listener_json": u.EnvoyListenerJSON, "envoy_cluster_json": u.EnvoyClusterJSON}
@@ -100,7 +116,7 @@ func (k *Cluster) centralOverrides() (all []catalog.Override, err error) {
 		}
 		all = append(all, merged.Overrides()...)
 	}
-	return all, cmp.Or(globalErr, err)
+	return all, firstErr
 }
 
 // applicationTokens returns the distinct permissions of the tokens, apart from those that may change ACLs.
