@@ -137,8 +137,7 @@ func (h *Server) settingsFor(node string) (string, error) {
 		"datacenter": c.Node.Datacenter, "node_name": node, "retry_join": join,
 		"encrypt_verify_incoming": c.Gossip.VerifyIncoming, "encrypt_verify_outgoing": c.Gossip.VerifyOutgoing,
 		"tls": map[string]any{"internal_rpc": secure},
-		"acl": map[string]any{"enabled": c.ACL.Enabled, "default_policy": c.ACL.DefaultPolicy, "down_policy": c.ACL.DownPolicy,
-			"policy_ttl": c.ACL.PolicyTTL.String(), "role_ttl": c.ACL.RoleTTL.String(), "token_ttl": c.ACL.TokenTTL.String()},
+		"acl": aclSettings(&c.ACL),
 	}
 	if key := h.cfg.LAN.PrimaryKey(); key != "" {
 		settings["encrypt"] = key
@@ -151,4 +150,17 @@ func (h *Server) settingsFor(node string) (string, error) {
 		return "", fmt.Errorf("encode client agent settings: %w", err)
 	}
 	return string(text), nil
+}
+
+// aclSettings omits the key that this server omits, so that the client agent follows servers that deny by default too.
+func aclSettings(c *config.ACL) map[string]any {
+	settings := map[string]any{"enabled": c.Enabled, "default_policy": c.DefaultPolicy, "down_policy": c.DownPolicy,
+		"policy_ttl": c.PolicyTTL.String(), "role_ttl": c.RoleTTL.String(), "token_ttl": c.TokenTTL.String()}
+	switch {
+	case c.Inherits && c.Enabled:
+		delete(settings, "default_policy")
+	case c.Inherits:
+		delete(settings, "enabled")
+	}
+	return settings
 }

@@ -3,6 +3,7 @@ package autoconfig
 import (
 	"crypto/ed25519"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"log/slog"
@@ -15,6 +16,34 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/mesh/ca"
 )
+
+func TestClientInheritsDefaultDenyIfItsServerDoes(t *testing.T) {
+	load := func(hcl string) *config.Loaded {
+		loaded, err := config.Load(config.Options{Fragments: []string{`data_dir = "/x" bind_addr = "127.0.0.1" ` + hcl}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return loaded
+	}
+	for hcl, want := range map[string]bool{
+		``:                        true,
+		`acl { enabled = true }`:  true,
+		`acl { enabled = false }`: false,
+		`acl { enabled = true default_policy = "allow" }`: false,
+	} {
+		settings, err := json.Marshal(map[string]any{"acl": aclSettings(&load(hcl).Config.ACL)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		client, err := load("").WithDefaults(string(settings))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := client.Config.ACL.Inherits; got != want {
+			t.Errorf("%q: the client inherits: %t, want %t", hcl, got, want)
+		}
+	}
+}
 
 func TestIntroTokenAudience(t *testing.T) {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))

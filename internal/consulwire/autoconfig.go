@@ -71,7 +71,7 @@ type autoConfigSettings struct {
 
 func (s *autoConfigSettings) proto(agentToken string) Protobuf {
 	acls := Protobuf{}.Bool(1, s.ACL.Enabled).String(2, s.ACL.PolicyTTL).String(3, s.ACL.RoleTTL).String(4, s.ACL.TokenTTL).
-		String(5, s.ACL.DownPolicy).String(6, s.ACL.DefaultPolicy)
+		String(5, s.ACL.DownPolicy).String(6, cmp.Or(s.ACL.DefaultPolicy, "allow"))
 	if agentToken != "" {
 		acls = acls.Nested(8, Protobuf{}.String(5, agentToken))
 	}
