@@ -57,6 +57,8 @@ func startNotes() []Note {
 		{ID: "chart-host-path", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true,
 			Text: "If the chart runs client agents where host paths or init containers that run as root are forbidden, set `client.dataHostPath=\"\"`. " +
 				"Otherwise leave it at `auto`, which `--reuse-values` does not select. This upgrade still deletes registrations that were not on a host path."},
+		{ID: "chart-grpc-port", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true,
+			Text: "If the chart has TLS and a `server.network` other than `pod`, make sure that port 8503 is free on the servers' nodes."},
 		{ID: "finalization", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true, applies: awaitsFinalization,
 			Text: "If `lictor operator upgrade status` shows that the datacenter is not finalized, its first new leader finalizes it. " +
 				"A secondary datacenter can then move to the primary's CA root. To choose the moment, run `lictor operator upgrade finalize` first."},
