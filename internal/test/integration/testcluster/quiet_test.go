@@ -230,6 +230,7 @@ func TestHealthyClusterStaysQuiet(t *testing.T) {
 					w.pass(2 * time.Minute)
 					w.expectOnlyStartupWarnings()
 					w.expectQuiet("TCP probes", func() { w.probePorts(c) })
+					w.expectOnlyStartupWarnings()
 					w.expectQuiet("lost packets", func() {
 						c.Cut(c.Leader())
 						w.pass(time.Second) // the interval of gossip's probes
