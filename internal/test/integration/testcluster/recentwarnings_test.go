@@ -33,3 +33,13 @@ func TestAgentsListTheWarningsAfterTheirStart(t *testing.T) {
 		}
 	})
 }
+
+func TestBlockedMonitorBlocksTheRecentWarnings(t *testing.T) {
+	Run(t, 1, 0, `http_config { block_endpoints = ["/v1/agent/monitor"] }`, func(c *Cluster) {
+		for path, want := range map[string]int{"/v1/agent/problems": 200, "/v1/agent/problems?log": 403} {
+			if r := c.Leader().Request("GET", path, ""); r.Status != want {
+				c.Errorf("%s: got %d %s, want %d", path, r.Status, r.Body, want)
+			}
+		}
+	})
+}
