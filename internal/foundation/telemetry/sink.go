@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"net/netip"
 	"strconv"
 	"strings"
 	"syscall"
@@ -63,6 +64,7 @@ type sink struct {
 
 	dialer     socket.Dialer
 	conn       net.Conn
+	refused    netip.Addr // the last address that refused a datagram
 	retryAt    time.Time
 	resolvedAt time.Time
 	lineEnds   []int // offsets in pending
@@ -74,7 +76,7 @@ func (s *sink) connect(ctx context.Context) error {
 	s.resolvedAt = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := s.dialer.DialContext(ctx, s.protocol.network, s.address)
+	conn, err := s.dialer.DialPast(ctx, s.protocol.network, s.address, s.refused)
 	if err != nil {
 		return err
 	}
@@ -169,6 +171,9 @@ func (s *sink) flush(ctx context.Context) {
 		_ = s.connect(ctx) // If the lookup fails, the last address stays in use.
 	}
 	if err := s.send(); errors.Is(err, syscall.ECONNREFUSED) {
+		if remote, ok := s.conn.RemoteAddr().(*net.UDPAddr); ok {
+			s.refused = remote.AddrPort().Addr()
+		}
 		s.close() // The collector may have moved, so the next flush dials again.
 	} else if err != nil {
 		s.fail("failed to send metrics", err)

@@ -45,6 +45,38 @@ func TestSinkFollowsAddressChange(t *testing.T) {
 	}
 }
 
+func TestSinkReachesEitherAddressOfLocalhost(t *testing.T) {
+	fakenet.ResolveToBothLoopbacks(t)
+	for _, host := range []string{"127.0.0.1", "::1"} {
+		t.Run(host, func(t *testing.T) {
+			collector, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
+			if err != nil {
+				t.Skip(err)
+			}
+			defer collector.Close()
+			_, port, _ := net.SplitHostPort(collector.LocalAddr().String())
+			s := &sink{protocol: dogstatsd, address: "metrics.example.test.:" + port, log: slog.New(slog.DiscardHandler)}
+			defer s.close()
+			for attempt := 0; ; attempt++ {
+				s.write("a", nil, point{value: 1, kind: "c"})
+				s.flush(t.Context())
+				collector.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
+				if _, _, err := collector.ReadFrom(make([]byte, 64)); err == nil {
+					break
+				} else if attempt == 100 {
+					t.Fatal(err)
+				}
+			}
+			if err := s.connect(t.Context()); err != nil { // as after resolveAfter
+				t.Fatal(err)
+			}
+			if got := s.conn.RemoteAddr().String(); got != collector.LocalAddr().String() {
+				t.Errorf("the next lookup moved the sink to %s", got)
+			}
+		})
+	}
+}
+
 // A dead first name server makes each lookup take longer than dialTimeout.
 func TestSinkConnectsDespiteSlowLookups(t *testing.T) {
 	tier.Slow(t)

@@ -1,10 +1,10 @@
 package socket
 
 import (
+	"fmt"
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestReaches(t *testing.T) {
@@ -33,15 +33,20 @@ func TestReaches(t *testing.T) {
 	}
 }
 
-func TestUDPPrefersIPv4(t *testing.T) {
-	resolved := &hostLookup{done: make(chan struct{}), earlier: []netip.Addr{netip.IPv6Loopback(), netip.MustParseAddr("127.0.0.1")}, earlierAt: time.Now()}
-	d := &Dialer{hosts: hostCache{latest: map[string]*hostLookup{"collector": resolved}}}
-	conn, err := d.DialContext(t.Context(), "udp", "collector:8125")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if got := conn.RemoteAddr().String(); got != "127.0.0.1:8125" {
-		t.Errorf("connected to %s", got)
+func TestOnlyLoopbackTargetsRotatePastARefusal(t *testing.T) {
+	for _, row := range []struct{ refused, targets, want string }{
+		{"::1", "::1 127.0.0.1", "[127.0.0.1 ::1]"},
+		{"127.0.0.1", "::ffff:127.0.0.1 ::1", "[::1 ::ffff:127.0.0.1]"},
+		{"127.0.0.2", "::1 127.0.0.1", "[::1 127.0.0.1]"},
+		{"fd00::1", "fd00::1 10.0.0.1", "[fd00::1 10.0.0.1]"},
+		{"::1", "::1 10.0.0.1", "[::1 10.0.0.1]"},
+	} {
+		var targets []netip.Addr
+		for text := range strings.FieldsSeq(row.targets) {
+			targets = append(targets, netip.MustParseAddr(text))
+		}
+		if got := fmt.Sprint(rotatePast(netip.MustParseAddr(row.refused), targets)); got != row.want {
+			t.Errorf("%+v: got %s", row, got)
+		}
 	}
 }
