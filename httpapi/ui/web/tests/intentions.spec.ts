@@ -89,3 +89,31 @@ test('a restricted token edits a legacy intention, which keeps its ID', async ({
   await expect(page.getByRole('link', { name: 'mesh-added' })).toBeVisible();
   expect(await agent.api('GET', `/v1/connect/intentions/${ID}`)).toMatchObject({ ...intention, Action: 'deny' });
 });
+
+test('a save does not replace an intention that was created at the same time', async ({ page, open, agent }) => {
+  const exact = '/v1/connect/intentions/exact?source=race-web&destination=race-db';
+  await open('/ui/dc1/intentions/create?destination=race-db');
+  await page.getByLabel('Source service').fill('race-web');
+  await page.getByLabel('Action').selectOption('allow');
+  await page.route('**/v1/config/service-intentions/race-db?*', async (route) => {
+    const response = await route.fetch();
+    await agent.api('PUT', exact, { Action: 'deny' });
+    await route.fulfill({ response });
+  });
+  await page.getByRole('button', { name: 'Save' }).click();
+  await expect(page.getByRole('alert')).toContainText('changed at the same time');
+  expect(await agent.api('GET', exact)).toMatchObject({ Action: 'deny' });
+  await agent.api('DELETE', exact);
+});
+
+test('edit an intention whose source has a slash in its name', async ({ page, open, agent }) => {
+  const path = '/v1/config/service-intentions/slash-db';
+  const Sources = [{ Name: 'team/web', Action: 'allow' }];
+  await agent.api('PUT', '/v1/config', { Kind: 'service-intentions', Name: 'slash-db', Sources });
+  await open('/ui/dc1/intentions/default:default:team%2Fweb:default:default:slash-db');
+  await page.getByLabel('Action').selectOption('deny');
+  await page.getByRole('button', { name: 'Save' }).click();
+  await expect(page.getByText('Intention saved')).toBeVisible();
+  expect(await agent.api('GET', path)).toMatchObject({ Sources: [{ Name: 'team/web', Action: 'deny' }] });
+  await agent.api('DELETE', path);
+});

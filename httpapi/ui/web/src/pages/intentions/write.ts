@@ -1,6 +1,6 @@
-import { send } from '../../api/client';
+import { send, toAPIError } from '../../api/client';
 import { confirmAction } from '../../components/Dialog';
-import { readFromPrimary, type Entry } from '../config/entries';
+import { readFromPrimary, replaceEntry, type Entry } from '../config/entries';
 import { intentionsPath, type Intention, type Rule } from './intentions';
 import { inFormTerms } from './refusals';
 
@@ -42,7 +42,7 @@ async function saveLegacy(intention: Intention, id?: string) {
   return confirmed;
 }
 
-/** Replaces `base`, or creates an intention, after comparing it with the stored one. Reports false if the user cancels. */
+/** Replaces `base`, or creates an intention, with check-and-set on the destination's entry. Reports false if the user cancels. */
 export async function saveIntention(intention: Intention, base?: Intention) {
   const entry = await readFromPrimary<IntentionsEntry>(Kind, intention.DestinationName);
   const sources = entry?.Sources ?? [];
@@ -54,8 +54,18 @@ export async function saveIntention(intention: Intention, base?: Intention) {
       return false;
   }
   if (sources.length > 0 && sources.every(({ LegacyID }) => LegacyID)) return saveLegacy(intention, stored?.LegacyID);
-  await saveExact(intention);
-  return true;
+
+  const source = { ...stored, Name: intention.SourceName, Peer: intention.SourcePeer, ...ruleOf(intention) };
+  const Sources = stored ? sources.with(sources.indexOf(stored), source) : [...sources, source];
+  try {
+    if (await replaceEntry(entry, { Kind, Name: intention.DestinationName, ...entry, Sources })) return true;
+  } catch (error) {
+    // The refusal can be about another source.
+    if (!/Sources\[\d+\]/.test(toAPIError(error).message)) throw error;
+    await saveExact(intention);
+    return true;
+  }
+  throw new Error('Not saved, because the intentions of this destination changed at the same time. Save again.');
 }
 
 export const deleteIntention = (intention: Intention) =>
