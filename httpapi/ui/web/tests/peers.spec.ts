@@ -44,6 +44,7 @@ test('peer two clusters, browse an imported service and delete the peering', asy
   await expect(page.getByText('No peers')).toBeVisible();
   await press('Generate token');
   await page.getByLabel('Peer name').fill('west');
+  await page.getByLabel('Mesh traffic').selectOption('off');
   await press('Generate');
   await expect(page.getByLabel('Peering token')).toBeFocused();
   await audit(page, 'peer-token');
@@ -62,6 +63,7 @@ test('peer two clusters, browse an imported service and delete the peering', asy
   await open(`${west.url}/ui/dc2/peers`);
   await press('Establish peering');
   await page.getByLabel('Peer name').fill('east');
+  await page.getByLabel('Mesh traffic').selectOption('off');
   await page.getByLabel('Peering token').fill('!!');
   await press('Establish');
   await expect(dialog.getByLabel('Peering token')).toHaveAccessibleDescription(/incomplete or not a peering token/);
@@ -138,7 +140,7 @@ test('peer two clusters, browse an imported service and delete the peering', asy
   await expect(page.getByRole('note')).toContainText('The other cluster deleted this peering');
 });
 
-test('turn mesh traffic on in both clusters', async ({ page, open }) => {
+test('a new peering carries mesh traffic', async ({ page, open }) => {
   const row = (name: string) => page.locator('tbody tr').filter({ hasText: name });
   const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
   await west.api('DELETE', '/v1/peering/east');
@@ -146,7 +148,7 @@ test('turn mesh traffic on in both clusters', async ({ page, open }) => {
   await open(`${east.url}/ui/dc1/peers`);
   await press('Generate token');
   await page.getByLabel('Peer name').fill('west');
-  await page.getByLabel('Mesh traffic').selectOption('on');
+  await expect(page.getByRole('option', { selected: true, name: /^Default: on/ })).toBeAttached();
   await press('Generate');
   const token = await page.getByLabel('Peering token').inputValue();
   await press('Done');

@@ -28,7 +28,7 @@ function PeerForm({ existing, taken, action, onSubmit, onClose, children }: Form
   const [mesh, setMesh] = useState<'unset' | 'on' | 'off'>('unset');
   const { run, busy, error } = useAction();
   const isRenewal = existing && existing.State !== 'TERMINATED';
-  const unset = isRenewal ? `Keep it ${existing.Mesh ? 'on' : 'off'}` : 'The servers’ default (peering.mesh_by_default)';
+  const unset = isRenewal ? `Keep it ${existing.Mesh ? 'on' : 'off'}` : 'Default: on if the service mesh is enabled';
   async function submit() {
     if (taken?.includes(name))
       throw new Error(`Peer ${name} already exists. Choose another name, or renew the peering on its page.`);
