@@ -111,6 +111,7 @@ test('maintenance is no incident, and every page counts the same', async ({ page
     await open(`${agent.url}/ui/dc1/nodes`);
     await expect(page.getByRole('row', { name: 'busy' })).toContainText('No checks');
     await expect(page.getByRole('row', { name: 'checked' })).toContainText('Passing');
+    await expect(page.getByRole('option', { name: 'Passing or no checks (3)' })).toBeAttached();
   } finally {
     await agent.stop();
   }
@@ -124,4 +125,14 @@ test('a denied request is not repeated', async ({ page, open, agent }) => {
   for (let polls = 0; polls < 3; polls++) await page.waitForResponse('**/v1/status/leader');
   expect(denied.join()).toContain('operator/verify');
   expect(denied).toEqual([...new Set(denied)]);
+});
+
+test('the totals do not vouch for what a token may not read', async ({ page, open, agent }) => {
+  const card = (name: string) => page.getByRole('region', { name, exact: true });
+  await open('/ui/dc1/overview', '');
+  await expect(card('Nodes')).toContainText('None is visible to your token');
+  await open('/ui/dc1/overview', await agent.tokenWith('node "client-1" { policy = "read" }'));
+  await expect(card('Nodes')).toHaveText(/^Nodes1.*ACLs hide some results/);
+  await expect(card('Service instances')).toContainText('None is visible to your token');
+  await audit(page, 'overview-restricted');
 });

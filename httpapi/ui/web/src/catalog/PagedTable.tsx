@@ -14,6 +14,7 @@ type Props<T> = Omit<ComponentProps<typeof Table<T>>, 'columns'> & {
   paging: Paging;
   /** Shows the health filter. */
   health?: boolean;
+  healthTitles?: ComponentProps<typeof StatusSelect>['titles'];
   /** More controls for the toolbar. */
   children?: ComponentChildren;
 };
@@ -37,7 +38,7 @@ function Pages({ label, matches, paging: { offset, setOffset } }: { label: strin
 }
 
 /** A SearchTable for the result of usePage. */
-export function PagedTable<T>({ counts, paging, health, children, columns, empty, ...table }: Props<T>) {
+export function PagedTable<T>({ counts, paging, health, healthTitles, children, columns, empty, ...table }: Props<T>) {
   const [search, setSearch] = useQueryParam('filter');
   const [status, setStatus] = useQueryParam('status');
   const headers = useSortHeaders(columns);
@@ -47,7 +48,7 @@ export function PagedTable<T>({ counts, paging, health, children, columns, empty
     <>
       <div class="row">
         <Search label={`Search ${noun}`} value={search} onChange={setSearch} />
-        {health && <StatusSelect counts={counts.Statuses} value={status} onChange={setStatus} />}
+        {health && <StatusSelect counts={counts.Statuses} titles={healthTitles} value={status} onChange={setStatus} />}
         {children}
       </div>
       <Table

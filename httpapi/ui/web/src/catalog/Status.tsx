@@ -43,10 +43,19 @@ export function StatusCounts({ counts, none = 'No checks', unit }: { counts: Cou
   );
 }
 
-export function StatusSelect({ counts, value, onChange }: { counts: Counts; value: string; onChange: (value: string) => void }) {
+interface SelectProps {
+  counts: Counts;
+  /** Replaces the usual titles of statuses. */
+  titles?: Partial<Record<Status, string>>;
+  value: string;
+  onChange: (value: string) => void;
+}
+
+export function StatusSelect({ counts, titles, value, onChange }: SelectProps) {
+  const title = (status: Status) => titles?.[status] ?? styles[status].title;
   const options = statuses
     .filter((status) => counts[status] || status === value)
-    .map((status): [string, string] => [status, `${styles[status].title} (${(counts[status] ?? 0).toLocaleString()})`]);
+    .map((status): [string, string] => [status, `${title(status)} (${(counts[status] ?? 0).toLocaleString()})`]);
   if (value && !options.some(([status]) => status === value)) options.push([value, value]); // a list from a bookmark
   return <Select compact label="Health" value={value} onChange={onChange} options={[['', 'Any health'], ...options]} />;
 }

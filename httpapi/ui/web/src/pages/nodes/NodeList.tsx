@@ -42,6 +42,8 @@ export function NodeList() {
             rows={page.Nodes.map((row) => toRow(row, unchecked))}
             rowKey={(n) => n.Node}
             health
+            // The servers read only failing checks for this list, so they cannot tell these two apart.
+            healthTitles={{ passing: 'Passing or no checks' }}
             columns={[
               {
                 title: 'Node',

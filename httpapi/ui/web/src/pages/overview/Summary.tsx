@@ -1,4 +1,5 @@
 import { useQuery, type Query } from '../../api/useQuery';
+import { settings } from '../../app/settings';
 import type { Counts } from '../../catalog/health';
 import { StatusCounts } from '../../catalog/Status';
 import type { PageCounts } from '../../catalog/usePage';
@@ -8,6 +9,7 @@ import type { AutopilotState } from './autopilot';
 import { QueryCard } from './QueryCard';
 
 function Health({ total, counts: { critical, warning, maintenance } }: { total: number; counts: Counts }) {
+  if (!total && settings.ACLs) return <p class="muted">None is visible to your token.</p>;
   return (
     <>
       <p class="figure">{total.toLocaleString()}</p>
