@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"lictor/internal/foundation/duration"
 )
 
 // Duration is a time.Duration with Consul's JSON encoding: it decodes from a string such as "10s" or a number of nanoseconds, and
@@ -47,9 +49,9 @@ func (d *Duration) UnmarshalText(text []byte) error {
 		*d = 0
 		return nil
 	}
-	v, err := time.ParseDuration(string(text))
+	v, err := duration.Parse(string(text))
 	if err != nil {
-		return fmt.Errorf("invalid duration %.64q: use a number with the unit ms, s, m or h, such as 90s or 720h", text)
+		return err
 	}
 	*d = Duration(v)
 	return nil

@@ -22,11 +22,13 @@ import (
 	"lictor/internal/foundation/textfile"
 )
 
+var errKeyEncoding = errors.New(`gossip key is not base64: "lictor keygen" makes one`)
+
 // ParseKey decodes the base64 form of a gossip key and checks that it has 16, 24 or 32 bytes.
 func ParseKey(text string) ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil, fmt.Errorf("gossip key is not base64: %w", err)
+		return nil, errKeyEncoding
 	}
 	if err := memberlist.ValidateKey(key); err != nil {
 		return nil, fmt.Errorf("gossip key of %d bytes: %w", len(key), err)

@@ -3,6 +3,7 @@ package gossip
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 
 	"github.com/hashicorp/serf/serf"
@@ -51,6 +52,9 @@ func (op keyOperation) run(s *serf.Serf, opts KeyOptions) (*serf.KeyResponse, er
 	}()
 	select {
 	case <-done:
+		if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
+			err = errKeyEncoding
+		}
 		return resp, err
 	case <-s.ShutdownCh():
 		return nil, ErrNotRunning

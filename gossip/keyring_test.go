@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -56,7 +57,7 @@ func TestKeyringOperations(t *testing.T) {
 		if err == nil || report.Messages["node2"] != "Requested key is not in the keyring" {
 			t.Error(report, err)
 		}
-		if _, err = b.InstallKey(ctx, "short", none); err == nil || err.Error() != "illegal base64 data at input byte 4" {
+		if _, err = b.InstallKey(ctx, "short", none); !errors.Is(err, errKeyEncoding) {
 			t.Error(err)
 		}
 		if _, err = b.InstallKey(ctx, "YWI=", none); err == nil {

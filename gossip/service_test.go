@@ -55,7 +55,7 @@ func TestKeyringsOfBothPools(t *testing.T) {
 			t.Error(text)
 		}
 		service.WAN = nil
-		const alone = "1 error occurred:\n\t* dc1 (LAN) error: illegal base64 data at input byte 4\n\n"
+		const alone = "1 error occurred:\n\t* dc1 (LAN) error: gossip key is not base64: \"lictor keygen\" makes one\n\n"
 		if _, text = callKeyring(s, service, KeyringRequest{Operation: InstallKey, Key: "short"}); text != alone {
 			t.Error(text)
 		}

@@ -368,7 +368,7 @@ func TestInvalidServiceBodies(t *testing.T) {
 		`{"Name":"x","Connect":{"SidecarService":{"Check":{"HTTP":"http://"}}}}`: "Invalid check: Interval must be > 0 for Script, HTTP, H2PING, TCP, UDP or OSService checks",
 	} {
 		w := doRequest(s, put, "/v1/agent/service/register", body)
-		if w.Code != http.StatusBadRequest || !sameResponse(w.Body.String(), want) {
+		if w.Code != http.StatusBadRequest || w.Body.String() != want {
 			t.Errorf("%s: %d %s, want %s", body, w.Code, w.Body, want)
 		}
 	}

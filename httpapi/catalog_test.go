@@ -230,7 +230,7 @@ func TestCatalogErrors(t *testing.T) {
 		{"PUT", "/v1/coordinate/update", `{"Node": "n"}`, 400, "Coord is required: a network coordinate with Vec, Error, Adjustment and Height"},
 	} {
 		status, _, text := s.do(c.method, c.path, c.body)
-		if status != c.status || !sameResponse(text, c.text) {
+		if status != c.status || text != c.text {
 			t.Errorf("%s %s %.60s: got %d %s", c.method, c.path, c.body, status, text)
 		}
 	}

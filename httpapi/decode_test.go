@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -74,15 +73,6 @@ func TestKeysAndRulesInALegacyEncodingAreRefused(t *testing.T) {
 			t.Errorf("body %d: got %v", i, err)
 		}
 	}
-}
-
-// sameResponse reports whether a response has the wanted text. Before an error about base64, versions of Go add different words.
-func sameResponse(got, want string) bool {
-	m := regexp.MustCompile(`^(.*: )(illegal base64.*)$`).FindStringSubmatch(want)
-	if m == nil {
-		return got == want
-	}
-	return strings.HasPrefix(got, m[1]) && strings.HasSuffix(got, m[2])
 }
 
 func TestDecodingErrorsNameTheField(t *testing.T) {

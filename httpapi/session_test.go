@@ -111,7 +111,7 @@ func TestSessionResponses(t *testing.T) {
 		{"PUT", "/v1/session/create", `{"LockDelay": "x"}`, 400, `Request decode failed: invalid duration "x": use a number with the unit ms, s, m or h, such as 90s or 720h`},
 		{"PUT", "/v1/session/create", `{"LockDelay": ""}`, 400, `Request decode failed: invalid duration ""`},
 		{"PUT", "/v1/session/create", `{"TTL": "1s"}`, 500, "Invalid Session TTL '1000000000', must be between [10s=24h0m0s]"},
-		{"PUT", "/v1/session/create", `{"Node": "n2"}`, 500, "apply failed: Missing node registration"},
+		{"PUT", "/v1/session/create", `{"Node": "n2"}`, 500, "Missing node registration"},
 		{"PUT", "/v1/session/destroy/", ``, 400, "Missing session"},
 		{"PUT", "/v1/session/destroy/none", ``, 200, "true"},
 		{"PUT", "/v1/session/renew/none", ``, 404, "Session id 'none' not found"},
@@ -119,15 +119,15 @@ func TestSessionResponses(t *testing.T) {
 		{"GET", "/v1/session/node/none", ``, 200, "[]"},
 		{"GET", "/v1/session/node/", ``, 400, "Missing node name"},
 		{"PUT", "/v1/kv/k?acquire=" + id, ``, 200, "true"},
-		{"PUT", "/v1/kv/k?acquire=none", ``, 500, `raft apply failed: invalid session "none"`},
-		{"PUT", "/v1/kv/k?acquire=", ``, 500, "raft apply failed: missing session"},
+		{"PUT", "/v1/kv/k?acquire=none", ``, 500, `invalid session "none"`},
+		{"PUT", "/v1/kv/k?acquire=", ``, 500, "missing session"},
 		{"PUT", "/v1/kv/k?release=none", ``, 200, "false"},
 		{"PUT", "/v1/kv/k?release=a&acquire=b", ``, 400, "Conflicting flags: acquire=b&release=a\n"},
 		{"PUT", "/v1/kv/k?release=" + id, ``, 200, "true"},
 		{"PUT", "/v1/session/destroy/" + id, ``, 200, "true"},
 		{"GET", "/v1/session/list", ``, 200, "[]"},
 	} {
-		if w := s.do(x.method, x.path, x.body); w.Code != x.status || !sameResponse(w.Body.String(), x.want) {
+		if w := s.do(x.method, x.path, x.body); w.Code != x.status || w.Body.String() != x.want {
 			t.Errorf("%s %s %s: %d %q, want %d %q", x.method, x.path, x.body, w.Code, w.Body, x.status, x.want)
 		}
 	}
@@ -144,7 +144,7 @@ func TestTransactionResponses(t *testing.T) {
 		{``, 400, "Failed to parse body: EOF"},
 		{`{bad`, 400, "Failed to parse body: invalid character 'b' looking for beginning of object key string"},
 		{`{}`, 400, "Failed to parse body: unexpected JSON object in the body: expected an array"},
-		{`[{"KV":{"Verb":"set","Key":"v","Value":"not base64!"}}]`, 400, "Failed to parse body: illegal base64 data at input byte 3"},
+		{`[{"KV":{"Verb":"set","Key":"v","Value":"not base64!"}}]`, 400, "Failed to parse body: a value is not base64"},
 		{`[` + many + `]`, 413, "Transaction contains too many operations (129 > 128)"},
 		{`[{"KV":{"Verb":"set","Key":"k","Value":"dg=="}}]`, 200,
 			`{"Results":[{"KV":{"LockIndex":0,"Key":"k","Flags":0,"Value":null,"CreateIndex":11,"ModifyIndex":11}}],"Errors":null}`},
@@ -155,7 +155,7 @@ func TestTransactionResponses(t *testing.T) {
 		{`[{"KV":{}}]`, 409, `{"Backend":0,"ConsistencyLevel":"","Errors":[{"OpIndex":0,"What":"Must provide key"}],"Index":0,"KnownLeader":false,"LastContact":0,` +
 			`"NotModified":false,"Results":null,"ResultsFilteredByACLs":false}`},
 	} {
-		if w := s.do("PUT", "/v1/txn", x.body); w.Code != x.status || !sameResponse(w.Body.String(), x.want) {
+		if w := s.do("PUT", "/v1/txn", x.body); w.Code != x.status || w.Body.String() != x.want {
 			t.Errorf("%.80s: %d %s\nwant %d %s", x.body, w.Code, w.Body, x.status, x.want)
 		}
 	}

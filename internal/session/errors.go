@@ -23,16 +23,17 @@ var ErrMissing = commandErrorf("missing session")
 
 var errMissingNode = commandErrorf("Missing node registration")
 
-// wrapCommandError adds one of Consul's prefixes to a commandError, and returns other errors unchanged.
-func wrapCommandError(prefix string, err error) error {
+// wrapCommandError gives a commandError its RPC code, and returns other errors unchanged.
+// It adds no prefix, because Patroni recognizes a lost session by a response that starts with "invalid session".
+func wrapCommandError(err error) error {
 	var cmdErr *commandError
 	if errors.As(err, &cmdErr) {
-		return rpc.Errorf(rpc.Internal, "%s: %v", prefix, err)
+		return rpc.Errorf(rpc.Internal, "%v", err)
 	}
 	return err
 }
 
-// Validation errors. Their texts match Consul's, and clients match the start of errTTLRange.
+// Validation errors. Clients match the start of errTTLRange, so no other error may start like it.
 var errNoNode = rpc.Errorf(rpc.Internal, "Must provide Node")
 
 func errBehavior(got string) error {
@@ -44,8 +45,8 @@ func errTTLRange(got, min time.Duration) error {
 	return reason.With(err, reason.SessionTTL)
 }
 
-func errTTLSyntax(got string, err error) error {
-	return rpc.Errorf(rpc.Internal, "Session TTL '%s' invalid: %v", got, err)
+func errTTLSyntax(err error) error {
+	return rpc.Errorf(rpc.Internal, "Session TTL: %v", err)
 }
 
 func errNotFound(id string) error {

@@ -8,6 +8,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/acl"
+	"lictor/internal/foundation/duration"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -73,7 +74,7 @@ func (s *Service) Create(ctx context.Context, az acl.Authorizer, request *Create
 	}
 	c.Session.ID = uuid.NewString()
 	if _, err := s.Log.Apply(ctx, c); err != nil {
-		return "", wrapCommandError("apply failed", err)
+		return "", wrapCommandError(err)
 	}
 	s.Expiry.Reset(&c.Session)
 	return c.Session.ID, nil
@@ -94,9 +95,9 @@ func (s *Service) prepare(session *Session) error {
 	if session.TTL == "" {
 		return nil
 	}
-	ttl, err := time.ParseDuration(session.TTL)
+	ttl, err := duration.Parse(session.TTL)
 	if err != nil {
-		return errTTLSyntax(session.TTL, err)
+		return errTTLSyntax(err)
 	}
 	minTTL := s.MinTTL
 	if minTTL == 0 {
@@ -174,7 +175,7 @@ func (s *Service) Lock(ctx context.Context, az acl.Authorizer, l *Lock) (bool, e
 		}
 		result, err := s.Log.Apply(ctx, &attempt)
 		if err != nil {
-			return false, wrapCommandError("raft apply failed", err)
+			return false, wrapCommandError(err)
 		}
 		if outcome := result.(Outcome); outcome != Retry {
 			if outcome == Done && l.TTL != "" {

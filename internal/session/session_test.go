@@ -116,15 +116,15 @@ func TestCreateRejectsInvalidSessions(t *testing.T) {
 		want string
 	}{
 		{"no node", session.Session{}, "Must provide Node"},
-		{"unknown node", session.Session{Node: "n2"}, "apply failed: Missing node registration"},
-		{"unknown check", session.Session{Node: "n1", NodeChecks: []string{"none"}}, "apply failed: Missing check 'none' registration"},
-		{"unknown old check", session.Session{Node: "n1", Checks: []string{"none"}}, "apply failed: Missing check 'none' registration"},
-		{"unknown service check", session.Session{Node: "n1", ServiceChecks: []session.ServiceCheck{{ID: "none"}}}, "apply failed: Missing check 'none' registration"},
-		{"critical check", session.Session{Node: "n1", Checks: []string{"bad"}}, "apply failed: Check 'bad' is in critical state"},
+		{"unknown node", session.Session{Node: "n2"}, "Missing node registration"},
+		{"unknown check", session.Session{Node: "n1", NodeChecks: []string{"none"}}, "Missing check 'none' registration"},
+		{"unknown old check", session.Session{Node: "n1", Checks: []string{"none"}}, "Missing check 'none' registration"},
+		{"unknown service check", session.Session{Node: "n1", ServiceChecks: []session.ServiceCheck{{ID: "none"}}}, "Missing check 'none' registration"},
+		{"critical check", session.Session{Node: "n1", Checks: []string{"bad"}}, "Check 'bad' is in critical state"},
 		{"behaviour", session.Session{Node: "n1", Behavior: "odd"}, "Invalid Behavior setting 'odd'"},
 		{"short TTL", session.Session{Node: "n1", TTL: "9999ms"}, "Invalid Session TTL '9999000000', must be between [10s=24h0m0s]"},
 		{"long TTL", session.Session{Node: "n1", TTL: "86401s"}, "Invalid Session TTL '86401000000000', must be between [10s=24h0m0s]"},
-		{"no TTL", session.Session{Node: "n1", TTL: "x"}, "Session TTL 'x' invalid: time: invalid duration \"x\""},
+		{"no TTL", session.Session{Node: "n1", TTL: "x"}, `Session TTL: invalid duration "x": use a number with the unit ms, s, m or h, such as 90s or 720h`},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			c := newCluster(t)

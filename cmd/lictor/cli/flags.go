@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"lictor/internal/foundation/duration"
 )
 
 // The standard flag package parses flags instead of cobra, to match Consul's syntax: one or two dashes, -name=value or
@@ -18,6 +20,8 @@ import (
 func Parse(fs *flag.FlagSet, args []string) ([]string, error) {
 	fs.SetOutput(io.Discard)
 	fs.Usage = func() {}
+	restore := explainDurations(fs)
+	defer restore()
 	err := fs.Parse(args)
 	for err == nil && takeBoolWord(fs, args) {
 		args = fs.Args()[1:]
@@ -27,6 +31,37 @@ func Parse(fs *flag.FlagSet, args []string) ([]string, error) {
 		return nil, Usagef("%s", err)
 	}
 	return fs.Args(), err
+}
+
+// explainedDuration is a duration flag of the flag package, whose own error is only "parse error".
+type explainedDuration struct{ flag.Value }
+
+// Set implements flag.Value.
+func (d explainedDuration) Set(s string) error {
+	if _, err := duration.Parse(s); err != nil {
+		return err
+	}
+	return d.Value.Set(s)
+}
+
+// explainDurations wraps the duration flags until restore is called. The help needs their original type.
+func explainDurations(fs *flag.FlagSet) (restore func()) {
+	original := map[*flag.Flag]flag.Value{}
+	fs.VisitAll(func(f *flag.Flag) {
+		getter, ok := f.Value.(flag.Getter)
+		if !ok {
+			return
+		}
+		if _, ok := getter.Get().(time.Duration); ok {
+			original[f] = f.Value
+			f.Value = explainedDuration{f.Value}
+		}
+	})
+	return func() {
+		for f, value := range original {
+			f.Value = value
+		}
+	}
 }
 
 // BoolWord is a boolean flag whose value may also be the next argument: -name, -name=true or -name true. Empty means false.
@@ -127,7 +162,7 @@ func StringValue(to *Optional[string]) flag.Value {
 
 // DurationValue returns a flag.Value for an optional duration.
 func DurationValue(to *Optional[time.Duration]) flag.Value {
-	return optionalValue[time.Duration]{to, time.ParseDuration}
+	return optionalValue[time.Duration]{to, duration.Parse}
 }
 
 // Uint64Value returns a flag.Value for an optional unsigned integer.

@@ -53,7 +53,8 @@ func TestFlagForms(t *testing.T) {
 
 func TestFlagErrors(t *testing.T) {
 	for _, c := range []struct{ line, want string }{
-		{"-span=abc", `invalid value "abc" for flag -span: time: invalid duration "abc"`},
+		{"-span=abc", `invalid value "abc" for flag -span: invalid duration "abc": use a number with the unit ms, s, m or h, such as 90s or 720h`},
+		{"-ttl=30d", `invalid value "30d" for flag -ttl: invalid duration "30d": use a number with the unit ms, s, m or h, such as 90s or 720h`},
 		{"-meta==v", `invalid value "=v" for flag -meta: "=v" is not of the form key=value`},
 		{"-nonsense", "flag provided but not defined: -nonsense"},
 		{"-text", "flag needs an argument: -text"},
@@ -62,6 +63,7 @@ func TestFlagErrors(t *testing.T) {
 		var s Optional[string]
 		fs := flag.NewFlagSet("", flag.ContinueOnError)
 		fs.Var(DurationValue(&d), "span", "")
+		fs.Duration("ttl", 0, "")
 		fs.Var(StringValue(&s), "text", "")
 		fs.Var(Pairs{}, "meta", "")
 		_, err := Parse(fs, strings.Fields(c.line))

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"lictor/internal/foundation/duration"
 )
 
 // Config determines which tokens are accepted. Its JSON matches the Config of an auth method. Exactly one of JWTValidationPubKeys,
@@ -48,7 +50,7 @@ func (l *Duration) UnmarshalJSON(b []byte) error {
 	if text == "" {
 		return nil
 	}
-	d, err := time.ParseDuration(text)
+	d, err := duration.Parse(text)
 	*l = Duration(d)
 	return err
 }

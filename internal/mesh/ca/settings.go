@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/duration"
 	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -306,5 +307,5 @@ func parseTTL(value json.RawMessage) (time.Duration, error) {
 	if err := json.Unmarshal(value, &text); err != nil {
 		return 0, err
 	}
-	return time.ParseDuration(text)
+	return duration.Parse(text)
 }

@@ -39,7 +39,7 @@ func TestSettings(t *testing.T) {
 		{"odd", `{}`, `could not initialize provider: unknown CA provider "odd"`},
 		{"aws-pca", `{}`, `could not initialize provider: CA provider "aws-pca" is not supported: use "consul" or "vault"`},
 		{"consul", `{"LeafCertTTL": "1s"}`, "error configuring provider: leaf cert TTL must be greater or equal than 1h0m0s"},
-		{"consul", `{"LeafCertTTL": "abc"}`, `error configuring provider: Config.LeafCertTTL: time: invalid duration "abc"`},
+		{"consul", `{"LeafCertTTL": "abc"}`, `error configuring provider: Config.LeafCertTTL: invalid duration "abc": use a number with the unit ms, s, m or h, such as 90s or 720h`},
 		{"consul", `{"LeafCertTTL": "5000h"}`, "error configuring provider: Intermediate Cert TTL must be greater or equal than 3 * LeafCertTTL (>=15000h0m0s)."},
 		{"consul", `{"RootCertTTL": "8760h"}`, "error configuring provider: root cert TTL is set and is not greater than intermediate cert ttl. root cert ttl: 8760h0m0s, intermediate cert ttl: 8760h0m0s"},
 		{"consul", `{"PrivateKey": "x"}`, "error configuring provider: PrivateKey and RootCert must be given together"},

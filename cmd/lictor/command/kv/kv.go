@@ -231,7 +231,7 @@ func (o putOptions) value(c *cli.Console, args []string) (string, error) {
 	}
 	plain, err := base64.StdEncoding.DecodeString(value)
 	if err != nil {
-		return "", cli.Failf("Error! Cannot base 64 decode data: %w", err)
+		return "", cli.Failf("Error! The value is not base64. Encode it, or omit -base64")
 	}
 	return string(plain), nil
 }
