@@ -81,17 +81,19 @@ func TestReadIndexSenderCompletesQuorum(t *testing.T) {
 			c := newCluster(t, nil, servers...)
 			l := c.awaitLeader()
 			voter, term := c.other(l.ID).ID, l.raft.CurrentTerm()
+			address := string(c.other(l.ID).trans.LocalAddr())
 			c.isolate(l.ID, true)
 			defer c.isolate(l.ID, false)
 			for _, tc := range []struct {
 				r  ReadIndex
 				ok bool
 			}{
-				{ReadIndex{Consistent: true, Sender: voter, Term: term}, len(servers) == 3},
-				{ReadIndex{Consistent: true, Sender: voter, Term: term - 1}, false},
-				{ReadIndex{Consistent: true, Sender: voter, Term: term + 1}, false},
+				{ReadIndex{Consistent: true, Sender: voter, Address: address, Term: term}, len(servers) == 3},
+				{ReadIndex{Consistent: true, Sender: voter, Address: address, Term: term - 1}, false},
+				{ReadIndex{Consistent: true, Sender: voter, Address: address, Term: term + 1}, false},
 				{ReadIndex{Consistent: true, Sender: l.ID, Term: term}, false},
 				{ReadIndex{Consistent: true, Sender: "unknown", Term: term}, false},
+				{ReadIndex{Consistent: true, Sender: voter, Term: term}, false},
 				{ReadIndex{Consistent: true}, false},
 			} {
 				if _, err := l.reads.readIndex(t.Context(), tc.r); (err == nil) != tc.ok {

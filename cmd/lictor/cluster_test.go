@@ -145,7 +145,7 @@ func TestClusterRefusalWritesNoConfiguration(t *testing.T) {
 	h.lictor("cluster join "+h.rpc+" -no-start", 1, "Flags must come before")
 	h.lictor("cluster join -token-file="+h.path("garbage")+" "+h.rpc, 1, "join token")
 	h.lictor("cluster join -adopt", 1, "does not match the data")
-	h.lictor("cluster adopt", 1, "ends rollback", "Consul", "-yes")
+	h.lictor("cluster adopt", 1, "ends the way back to Consul", "-yes")
 	for _, name := range []string{"etc/0-enrollment.hcl", "out/management.token"} {
 		if _, err := os.Stat(h.path(name)); err == nil {
 			t.Errorf("%s was written", name)

@@ -142,6 +142,9 @@ func TestClientActsLikeConsulClient(t *testing.T) {
 		if sent != nil { // Lictor may refuse a request without asking the server
 			problems = compareLoosely("request", unpacked(sent), unpacked(r.Args()))
 		}
+		if r.Method == "Status.Peers" { // needs no permission, so Lictor sends no token
+			problems = slices.DeleteFunc(problems, func(p string) bool { return strings.HasPrefix(p, `request.Token: got ""`) })
+		}
 		var got, want any
 		switch isJSON := json.Unmarshal([]byte(answer), &got) == nil && json.Unmarshal([]byte(textOf(h.Answer)), &want) == nil; {
 		case status != h.Status:

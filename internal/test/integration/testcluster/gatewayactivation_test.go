@@ -21,6 +21,7 @@ const (
 
 func (n *Node) expectGatewayFeature(want bool) {
 	n.cluster.Helper()
+	defer n.cluster.Sleep(time.Second) // in fake time, the next snapshot would otherwise get this one's name
 	archive, err := gzip.NewReader(strings.NewReader(n.Get("/v1/snapshot")))
 	if err != nil {
 		n.cluster.Fatal(err)

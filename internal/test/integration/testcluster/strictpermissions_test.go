@@ -33,7 +33,7 @@ func overrideRequests() (requests [][2]string) {
 		`"Config": {"envoy_bootstrap_json_tpl": "{}"}`,
 		`"Config": {"envoy_local_cluster_jſon": "{}"}`, // encoding/json matches this key too
 		`"Upstreams": [{"DestinationName": "db", "LocalBindPort": 9000, "Config": {"envoy_cluster_json": "{}"}}]`,
-		`"EnvoyExtensions": [{"Name": "builtin/lua", "Arguments": {"Script": "x"}}]`,
+		`"EnvoyExtensions": [{"Name": "builtin/lua", "Arguments": {"Listener": "inbound", "Script": "x"}}]`,
 	} {
 		proxy := `"Kind": "connect-proxy", "Port": 1, "Proxy": {"DestinationServiceName": "web", ` + override + `}`
 		for _, r := range [][2]string{
