@@ -3,7 +3,9 @@
 package upgrade
 
 import (
+	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -149,7 +151,9 @@ func (f fixture) verifyServer(server *agent, want tables) {
 	t := server.t
 	t.Helper()
 	server.waitReady()
-	proccluster.Must(t, compare(server.tables().stable("server", "client"), want))
+	got := server.tables().stable("server", "client")
+	dropExpiredRoots(server, got, want)
+	proccluster.Must(t, compare(got, want))
 	for _, d := range []dataset{inSnapshot, inLog} {
 		d.verify(server)
 		server.waitFor(d.expand("/v1/kv/@/?keys"), d.expand("@/a//b"))
@@ -167,6 +171,22 @@ func (f fixture) verifyServer(server *agent, want tables) {
 		}
 	}
 	server.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")
+}
+
+// dropExpiredRoots takes out of want the retired CA roots that the leader has removed, which it does as a fixture ages.
+func dropExpiredRoots(server *agent, got, want tables) {
+	for _, root := range slices.Clone(want["connect-ca-roots"]) {
+		same := func(row object) bool { return row["ID"] == root["ID"] }
+		if root["Active"] == true || slices.ContainsFunc(got["connect-ca-roots"], same) {
+			continue
+		}
+		proccluster.Must(server.t, server.WaitLog(fmt.Sprintf(`root=%s reason="its certificates have expired"`, root["ID"])))
+		for _, table := range []string{"connect-ca-roots", "connect-ca-root-use"} {
+			if rows, ok := want[table]; ok {
+				want[table] = slices.DeleteFunc(rows, same)
+			}
+		}
+	}
 }
 
 func verifyClient(client *agent, nodeID string) {
