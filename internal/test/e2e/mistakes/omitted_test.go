@@ -64,11 +64,6 @@ func (h *host) awaitBody(path, pattern string) {
 	})
 }
 
-func (h *host) awaitLogLine(pattern string) {
-	h.t.Helper()
-	h.site.eventually("the log matches "+pattern, func() error { return matches(pattern, h.Log()) })
-}
-
 func (h *host) wantStatus(want int, method, path string) {
 	h.t.Helper()
 	if r, err := h.Do(h.t.Context(), method, path, ""); r.Status != want {
