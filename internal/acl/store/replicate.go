@@ -11,6 +11,7 @@ import (
 	"lictor/internal/state"
 )
 
+//msgp:ignore ReplicatedTokens
 //go:generate go tool msgp -o replicate_gen.go -tests=false -io=false
 
 // Replicated lists the tables that secondary datacenters replicate, in dependency order: policies, roles and, optionally,
