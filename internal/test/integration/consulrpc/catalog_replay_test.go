@@ -43,8 +43,9 @@ func (p *catalogReplay) replay(r Recording) {
 	want, wantErr := r.Reply()
 	switch {
 	case err != nil || wantErr != nil:
-		// Lictor adds the cause to some errors.
-		if err == nil || wantErr == nil || !strings.HasPrefix(err.Error(), wantErr.Error()) {
+		// Lictor adds the cause to some errors, and omits Consul's words for a failed command.
+		wantText := strings.NewReplacer("raft apply failed: ", "", "apply failed: ", "").Replace(fmt.Sprint(wantErr))
+		if err == nil || wantErr == nil || !strings.HasPrefix(err.Error(), wantText) {
 			p.t.Errorf("%s %v:\ngot error %v, want %v", r.Method, args, err, wantErr)
 		}
 	case args["Op"] == "create":

@@ -91,11 +91,9 @@ func TestFirstLeaderFinalizesOldData(t *testing.T) {
 	Run(t, 1, 0, "", func(c *Cluster) {
 		n := c.Leader()
 		n.restartAsUpgraded("")
-		n.Get("/v1/health/history")
+		n.Put("key", "value") // waits for the finalization, which the status does not
 		n.expectUpgradeStatus(finalizedUpgrade)
-		if !strings.Contains(n.log.String(), "finalized an earlier upgrade") {
-			t.Error("the leader did not log the finalization")
-		}
+		c.Eventually("the leader logs it", func() bool { return strings.Contains(n.log.String(), "finalized an earlier upgrade") })
 	})
 }
 
