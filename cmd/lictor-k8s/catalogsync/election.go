@@ -218,6 +218,9 @@ func (t *term) write(ctx context.Context, ops ...op) error {
 	if r, ok := errors.AsType[*rollback](err); ok && r.Errors[0].OpIndex == 0 {
 		return fmt.Errorf("%w: %s", kvlock.ErrLost, r.Errors[0].What)
 	}
+	if isDeniedRemoval(err, ops) && t.deregister(ctx, ops) == nil {
+		return nil
+	}
 	return err
 }
 
