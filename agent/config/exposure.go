@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// These checks refuse settings with which an agent would be open to strangers by mistake. Applying the likely intent instead would
+// These checks refuse settings with which an agent would be open to unauthenticated clients by mistake. Applying the likely intent instead would
 // be worse: ACLs would lock out every application, TLS would cut off running proxies, and loopback would split the cluster.
 
 // checkExposure needs the resolved addresses. The detector refuses a public address by itself.
