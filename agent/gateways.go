@@ -12,11 +12,11 @@ import (
 
 	"lictor/agent/join"
 	"lictor/agent/router"
-	"lictor/agent/wanroute"
 	"lictor/catalog"
 	"lictor/gossip"
 	"lictor/internal/federationstate"
 	"lictor/internal/rpc"
+	"lictor/internal/wanroute"
 )
 
 // gatewayDialer opens a server's connections to other datacenters while WAN federation through mesh gateways is in effect.

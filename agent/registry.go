@@ -1,8 +1,8 @@
 package agent
 
 import (
-	"lictor/agent/registry"
 	"lictor/catalog/clusterreg"
+	"lictor/internal/registry"
 )
 
 // newRegistry returns the registry behind the agent endpoints for services and checks.

@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"strings"
 
-	"lictor/agent/registry"
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/registry"
 )
 
 // agentCheckHandler serves the checks of the Registry.

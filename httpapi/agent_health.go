@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"lictor/agent/registry"
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/registry"
 )
 
 // A serviceHealth is one service instance in a response of /v1/agent/health/service.

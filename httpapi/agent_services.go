@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"lictor/agent/registry"
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/fairqueue"
+	"lictor/internal/registry"
 )
 
 // registryRequest identifies the client of an agent endpoint. These endpoints ignore ?dc.

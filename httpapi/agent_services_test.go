@@ -18,10 +18,10 @@ import (
 	"github.com/hashicorp/consul/api"
 	"github.com/mitchellh/hashstructure"
 
-	"lictor/agent/registry"
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/foundation/telemetry"
+	"lictor/internal/registry"
 	"lictor/internal/view"
 )
 

@@ -1,13 +1,13 @@
 package httpapi
 
 import (
-	"lictor/agent/wanroute"
 	"lictor/gossip"
 	"lictor/health/external"
 	"lictor/httpapi/spec"
 	"lictor/internal/quota"
 	"lictor/internal/replicator"
 	"lictor/internal/top"
+	"lictor/internal/wanroute"
 	"lictor/kv/replication"
 	"lictor/raftstore"
 	"lictor/raftstore/autopilot"

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"lictor/agent/wanroute"
 	"lictor/internal/foundation/tlsconfig"
+	"lictor/internal/wanroute"
 )
 
 // Servers and services share the mesh gateways, but neither accepts the other's certificates.

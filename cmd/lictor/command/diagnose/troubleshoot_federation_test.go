@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/agent/wanroute"
+	"lictor/internal/wanroute"
 )
 
 func TestFederationNamesTheJoinOnlyWhereItHelps(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"lictor/agent/wanroute"
 	"lictor/internal/test/kit/fakenet"
+	"lictor/internal/wanroute"
 )
 
 const (

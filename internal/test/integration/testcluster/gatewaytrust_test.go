@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"lictor/agent/wanroute"
+	"lictor/internal/wanroute"
 )
 
 // A false gateway needs only service:write. This one leads to a server with a valid certificate, but of the wrong datacenter.

@@ -21,9 +21,9 @@ var layers = []layer{
 		"internal/snapshot", "internal/state", "internal/view", "raftstore",
 	}},
 	{"Domains", []string{
-		"agent/registry", "catalog", "gossip", "health", "internal/acl/store", "internal/mesh", "internal/peering", "internal/quota/manager",
+		"catalog", "gossip", "health", "internal/acl/store", "internal/mesh", "internal/peering", "internal/quota/manager",
 		"internal/schema", "internal/session", "internal/snapshot/backup", "internal/snapshot/consulexport", "internal/top", "internal/txn",
-		"internal/enrollment", "internal/federationstate", "kv", "raftstore/autopilot", "agent/wanroute",
+		"internal/enrollment", "internal/federationstate", "internal/registry", "internal/wanroute", "kv", "raftstore/autopilot",
 	}},
 	{"Protocols", []string{
 		"dnsserver", "httpapi", "internal/consulwire", "internal/grpcserver", "internal/mesh/proxystate", "internal/mesh/xds", "internal/peering/stream",
@@ -98,6 +98,9 @@ func checkImport(t *testing.T, name, dep string) {
 		if name != unrestricted && withinAny(name, r.packages) && layerOf(dep) > highest && !withinAny(dep, r.also) {
 			t.Errorf("%s may not import %s: %s", name, dep, r.reason)
 		}
+	}
+	if within(name, "httpapi") && within(dep, "agent") {
+		t.Errorf("%s imports %s: httpapi imports nothing from agent, whatever the layer", name, dep)
 	}
 	if dep == "agent/local" && name != "agent" {
 		t.Errorf("%s imports agent/local, which is for agent alone: declare the few methods it needs", name)
