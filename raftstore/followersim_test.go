@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -22,7 +23,9 @@ type followerSim struct {
 	backend     string
 	random      *rand.Rand
 	failPercent atomic.Int32 // of disk operations
-	lossless    bool         // no response is lost
+	faultsMu    sync.Mutex   // guards faults, which Raft's goroutines use
+	faults      *rand.Rand
+	lossless    bool // no response is lost
 	events      []string
 
 	log    []uint64   // the leader's log, as terms by index; log[0] is 0
@@ -49,7 +52,10 @@ func (l *followerSim) fatal(format string, args ...any) {
 }
 
 func (l *followerSim) fault(string) error {
-	if rand.Int32N(100) < l.failPercent.Load() {
+	percent := l.failPercent.Load()
+	l.faultsMu.Lock()
+	defer l.faultsMu.Unlock()
+	if percent > 0 && l.faults.Int32N(100) < percent {
 		return syscall.EIO
 	}
 	return nil
@@ -69,6 +75,9 @@ func (l *followerSim) restart() {
 	l.failPercent.Store(0)
 	if err := l.stop(); err != nil {
 		l.logf("stop: %v", err)
+	}
+	if l.halted.Swap(false) { // the follower has diverged, so it discards its log and resyncs
+		l.acked = 0
 	}
 	l.startFollower(false)
 	l.check("after a restart")
@@ -130,8 +139,7 @@ func (l *followerSim) write() {
 
 // replicate sends one RPC as Raft would, and reports whether the follower has caught up.
 func (l *followerSim) replicate() bool {
-	if l.halted.Swap(false) { // the follower has diverged and resyncs
-		l.acked = 0
+	if l.halted.Load() {
 		l.restart()
 	}
 	prev := l.next - 1
@@ -201,6 +209,7 @@ func TestFollowerWithRandomFaults(t *testing.T) {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				l := &followerSim{backend: backend, random: rand.New(rand.NewPCG(seed, 1)), log: []uint64{0, 1}, term: 1, next: 2, commit: 1}
 				l.t, l.dir = t, t.TempDir()
+				l.faults = rand.New(rand.NewPCG(seed, 2))
 				l.startFollower(true)
 				defer func() {
 					if err := l.stop(); err != nil {
@@ -232,6 +241,37 @@ func TestFollowerWithRandomFaults(t *testing.T) {
 					}
 				}
 			})
+		}
+	})
+}
+
+// A diverged follower discards its log at any restart, also at one that the leader's next request does not precede.
+func TestDivergedFollowerResyncsAfterAnyRestart(t *testing.T) {
+	forEachBackend(t, func(t *testing.T, backend string) {
+		l := &followerSim{backend: backend, random: rand.New(rand.NewPCG(1, 1)), log: []uint64{0, 1, 1, 1, 1}, term: 1, next: 2, commit: 1}
+		l.t, l.dir = t, t.TempDir()
+		l.startFollower(true)
+		defer func() {
+			if err := l.stop(); err != nil {
+				t.Log(err)
+			}
+		}()
+		l.catchUp()
+
+		// A new leader replaces the entries from index 3, and compacts its log before it sends them.
+		l.log, l.term = []uint64{0, 1, 1, 2}, 2
+		l.acked, l.next = 2, 3
+		l.commit, l.snap, l.base = 3, 3, 3
+		l.replicate()
+		if !l.halted.Load() {
+			l.fatal("the follower did not halt")
+		}
+
+		l.restart()
+		l.write()
+		l.catchUp()
+		if last := uint64(len(l.log) - 1); l.acked != last {
+			l.fatal("the follower acknowledged %d of %d entries", l.acked, last)
 		}
 	})
 }
