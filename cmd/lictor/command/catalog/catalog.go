@@ -1,4 +1,4 @@
-// Package catalog implements the catalog, health, services register, services deregister and maint commands.
+// Package catalog implements the catalog, health, services and maint commands.
 package catalog
 
 import (

@@ -1,0 +1,5 @@
+//go:build !unix
+
+package cluster
+
+func ownerOf(string) *owner { return nil }

@@ -1,5 +1,0 @@
-//go:build !unix
-
-package enroll
-
-func ownerOf(string) *owner { return nil }

@@ -1,0 +1,55 @@
+package members
+
+import (
+	"context"
+	"flag"
+	"net/url"
+
+	"lictor/cmd/lictor/cli"
+)
+
+// NewForceLeave implements "lictor force-leave".
+func NewForceLeave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	prune := fs.Bool("prune", false, "Remove the member from the member list immediately.")
+	wan := fs.Bool("wan", false, "Apply only to the WAN pool.")
+	return func(ctx context.Context, args []string) error {
+		if len(args) != 1 {
+			return cli.Usagef("A single node name must be specified to force leave.")
+		}
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		q := url.Values{}
+		if *prune {
+			q.Set("prune", "1")
+		}
+		if *wan {
+			q.Set("wan", "1")
+		}
+		if err := cl.Put(ctx, "/v1/agent/force-leave/"+args[0], q, nil); err != nil {
+			return cli.Failf("Error force leaving: %w", err)
+		}
+		return nil
+	}
+}
+
+// NewLeave implements "lictor leave".
+func NewLeave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	cn := c.ClientFlags(fs)
+	return func(ctx context.Context, args []string) error {
+		if len(args) > 0 {
+			return cli.Failf("Error found unexpected args: %v", args)
+		}
+		cl, err := cn.Client()
+		if err != nil {
+			return err
+		}
+		if err := cl.Put(ctx, "/v1/agent/leave", nil, nil); err != nil {
+			return cli.Failf("Error leaving: %w", err)
+		}
+		c.Printf("Graceful leave complete\n")
+		return nil
+	}
+}

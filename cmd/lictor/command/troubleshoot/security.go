@@ -1,0 +1,60 @@
+package troubleshoot
+
+import (
+	"context"
+	"flag"
+	"net/url"
+	"slices"
+
+	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
+)
+
+// securityFinding is an insecure setting, from /v1/agent/security.
+type securityFinding struct {
+	Key, Text, Close string
+	Warning          bool `json:",omitempty"` // secure, but it breaks a feature
+}
+
+// NewCheckSecurity implements "lictor check-security".
+func NewCheckSecurity(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
+	r := c.ReportFlags(fs)
+	return func(ctx context.Context, args []string) error {
+		cl, err := r.Open(args)
+		if err != nil {
+			return err
+		}
+		all, err := securityFindings(ctx, cl)
+		if err != nil {
+			return cli.Failf("Error querying agent: %w", err)
+		}
+		for _, f := range all {
+			if f.Warning {
+				c.Warnf("Warning: %s: %s\n    fix: %s\n", f.Key, f.Text, f.Close)
+			}
+		}
+		all = slices.DeleteFunc(all, func(f securityFinding) bool { return f.Warning })
+		if err := r.Print(all, func() { printFindings(c, all) }); err != nil {
+			return err
+		}
+		if len(all) > 0 {
+			return &cli.ExitError{Code: cli.ExitFailure}
+		}
+		return nil
+	}
+}
+
+// securityFindings returns the agent's findings, including warnings.
+func securityFindings(ctx context.Context, cl *apiclient.Client) (all []securityFinding, err error) {
+	err = cl.Get(ctx, "/v1/agent/security", url.Values{"warnings": {""}}, &all)
+	return all, err
+}
+
+func printFindings(c *cli.Console, all []securityFinding) {
+	for _, o := range all {
+		c.Printf("%s: %s\n    fix: %s\n", o.Key, o.Text, o.Close)
+	}
+	if len(all) == 0 {
+		c.Printf("No insecure settings found.\n")
+	}
+}

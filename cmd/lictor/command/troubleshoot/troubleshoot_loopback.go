@@ -1,0 +1,50 @@
+package troubleshoot
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"lictor/cmd/lictor/cli"
+)
+
+// explainLoopback tells a user at a terminal of instances that only their own host can reach. That may be intended, so it is no finding.
+func (d *diagnosis) explainLoopback(ctx context.Context, name string, instances []serviceInstance) {
+	local := slices.DeleteFunc(slices.Clone(instances), func(i serviceInstance) bool { return !isLoopback(i.address()) || isLoopback(i.Node.Address) })
+	if len(local) == 0 {
+		return
+	}
+	var proxies []struct {
+		Node    struct{ Node string }
+		Service struct {
+			Kind  string
+			Proxy struct{ DestinationServiceID string }
+		}
+	}
+	if d.client.Get(ctx, "/v1/health/connect/"+name, nil, &proxies) != nil {
+		return // The advice would be wrong for an instance behind a sidecar.
+	}
+	type destination struct{ node, id string } // A sidecar need not name an ID.
+	proxied := map[destination]bool{}
+	for _, p := range proxies {
+		if p.Service.Kind == "connect-proxy" {
+			proxied[destination{p.Node.Node, p.Service.Proxy.DestinationServiceID}] = true
+		}
+	}
+	var names []string
+	for _, i := range local {
+		if !proxied[destination{i.Node.Node, i.Service.ID}] && !proxied[destination{i.Node.Node, ""}] {
+			names = append(names, i.Node.Node+"/"+i.Service.ID)
+		}
+	}
+	if len(names) > 0 {
+		d.console.Hint(fmt.Sprintf("These instances have a loopback address, which other hosts cannot reach: %s.\n"+
+			"To serve other hosts, listen on the node's address and register it.", cli.QuoteNames(names)))
+	}
+}
+
+func isLoopback(host string) bool {
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
+}
