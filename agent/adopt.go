@@ -51,15 +51,6 @@ func (d *dataDirectory) checkAdopted() error {
 	return nil
 }
 
-// readConsulTokens returns the tokens that may restore into a server on an adopted directory.
-func (ar *aclResolver) readConsulTokens(localOnly bool) datadir.ManagementTokens {
-	tokens, err := datadir.ReadManagementTokens(ar.Cfg.Node.DataDir, localOnly)
-	if err != nil {
-		ar.Log.Warn("failed to read Consul's management tokens; the restore needs acl.tokens.initial_management", "error", err)
-	}
-	return tokens
-}
-
 // awaitRestoreOfPrimary delays retry_join_wan, which an adopted server inherits from Consul, until the restore. A secondary joins at
 // once, because it may need the primary to verify the cutover's token. It returns false if the agent leaves or stops first.
 func (gp *gossipPools) awaitRestoreOfPrimary() bool {

@@ -9,6 +9,7 @@ import (
 
 	"lictor/agent/audit"
 	"lictor/agent/config"
+	"lictor/agent/tokenresolver"
 	"lictor/dnsserver"
 	"lictor/httpapi"
 	"lictor/internal/acl"
@@ -22,7 +23,7 @@ import (
 // auditTrail writes HTTP requests, gRPC calls, DNS queries and local operations to the audit log.
 type auditTrail struct {
 	*env
-	acls  *aclResolver
+	acls  *tokenresolver.Resolver // nil until openResolver
 	sinks *audit.Log
 }
 
@@ -92,7 +93,7 @@ func (t *auditTrail) dnsAuditor(c *config.Config) func(*dnsserver.AuditEvent) {
 	return func(q *dnsserver.AuditEvent) {
 		ctx, cancel := context.WithTimeout(t.ctx, time.Second)
 		defer cancel()
-		who, err := t.acls.resolve(ctx, q.Token)
+		who, err := t.acls.Resolve(ctx, q.Token)
 		t.sinks.Record(audit.DNS, t.auditAuth(who, err), audit.Request{Operation: q.Type, Endpoint: q.Name, RemoteAddr: q.From}, audit.Response{Status: q.Rcode})
 	}
 }
@@ -104,7 +105,7 @@ func (t *auditTrail) auditCall(ctx context.Context, token string, r audit.Reques
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	return t.sinks.Begin(audit.GRPC, t.auditAuth(t.acls.resolveLocal(ctx, token)), r).End
+	return t.sinks.Begin(audit.GRPC, t.auditAuth(t.acls.ResolveLocal(ctx, token)), r).End
 }
 
 // auditAuth returns a token's identity for an audit record.

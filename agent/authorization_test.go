@@ -60,7 +60,7 @@ func startWithFakeResolver(t *testing.T) (*testAgent, *fakeResolver) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.acls.resolve = p.resolve
+	s.fakeResolve = p.resolve
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func (a *Agent) registerDataplane(servers ...*grpcserver.Server) {
 		dataplane.RegisterRefusals(a.Log.With(logging.Module, "agent.dataplane"), a.Problems, servers...)
 		return
 	}
-	auth := dataplane.Authenticator{ACLsEnabled: a.acls.enabled, Resolve: a.acls.resolveLocal}
+	auth := dataplane.Authenticator{ACLsEnabled: a.acls.Enabled, Resolve: a.acls.ResolveLocal}
 	discovery := dataplane.NewDiscovery(dataplane.DiscoveryConfig{
 		Authenticator: auth, Cluster: dataplaneCluster{a}, Balance: a.Cfg.Raft.Performance.BalanceXDS,
 		Log: a.Log.With(logging.Module, "agent.dataplane"), Metrics: a.Metrics,

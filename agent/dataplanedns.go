@@ -11,6 +11,6 @@ func (a *Agent) dnsTenants() (t dnsserver.Tenants) {
 	t.Allow = func(source string) bool {
 		return a.http.AdmitCall(false, pbdns.DNSService_Query_FullMethodName, source) == nil
 	}
-	t.Resolve, t.Enforced = a.acls.resolve, a.acls.enabled
+	t.Resolve, t.Enforced = a.acls.Resolve, a.acls.Enabled
 	return t
 }

@@ -90,7 +90,7 @@ func TestPodDNSUsesItsOwnToken(t *testing.T) {
 			check(token, false)
 		}
 	}
-	if p.acls.dnsToken.gauge() != 0 {
+	if p.dnsToken.Gauge() != 0 {
 		t.Error("a pod's token counts as a problem of the agent's DNS token")
 	}
 	if m := p.query(reader, "large.service.consul.", dns.TypeSRV); len(m.Answer) != 3 {

@@ -11,10 +11,10 @@ func (a *Agent) newRegistry() registry.Registry {
 		Node: a.Cfg.Node.Name, Services: a.local, Checks: a.local, StrictPermissions: a.Cfg.ACL.StrictPermissions, TrackBuiltinProxy: a.local.TrackBuiltinProxy,
 	}
 	all := a.withClusterRegistration(local)
-	if a.acls.guard == nil {
+	if !a.acls.Guards() {
 		return all
 	}
-	return &registry.Guarded{Registry: all, Local: local, Owners: a.local, Servers: a.acls.askServers}
+	return &registry.Guarded{Registry: all, Local: local, Owners: a.local, Servers: a.acls.AskServers}
 }
 
 func (a *Agent) withClusterRegistration(local *registry.Local) registry.Registry {

@@ -89,7 +89,7 @@ const followsServersText = "this key is omitted, so the agent relies on servers 
 	"and a client agent always answers their reads"
 
 func followsServers(a *Agent, c *config.Config) bool {
-	return c.ACL.Inherits && a.acls.announced.deny.Load()
+	return c.ACL.Inherits && a.acls.Announced().Denies()
 }
 
 func when(insecure bool, text string) string {
@@ -221,4 +221,15 @@ func holdsSecrets(c *config.Config) bool {
 func readable(path string, perm fs.FileMode) bool {
 	info, err := os.Stat(path)
 	return err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&perm != 0
+}
+
+// dnsTokenWarnings returns the warning of check-security about the DNS token, if there is one.
+func (p process) dnsTokenWarnings(ctx context.Context) []httpapi.SecurityFinding {
+	if !p.Cfg.ACL.Enabled || len(p.Cfg.Network.Endpoints.DNS) == 0 {
+		return nil
+	}
+	if problem, _ := p.dnsToken.Check(ctx); problem != "" {
+		return []httpapi.SecurityFinding{{Key: "acl.tokens.dns", Text: problem, Close: p.dnsToken.Fix(), Warning: true}}
+	}
+	return nil
 }

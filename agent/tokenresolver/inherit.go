@@ -1,4 +1,4 @@
-package agent
+package tokenresolver
 
 import (
 	"context"
@@ -20,7 +20,7 @@ var errPolicyUnknown = rpc.Errorf(rpc.NoLeader, "%s (this server has ACL tokens 
 
 // An inheritingServer decides whether a server that omits acl.enabled or acl.default_policy denies by default.
 type inheritingServer struct {
-	announced *announcedPolicy
+	announced *AnnouncedPolicy
 	node      *raftstore.Node
 	secondary bool        // the tokens are in the primary datacenter
 	sawQuorum atomic.Bool // gossip has known most voters since the start
@@ -29,7 +29,7 @@ type inheritingServer struct {
 // denies reports whether the server enforces tokens with default deny. It does not if that would lock everybody out for good: if
 // the cluster has no token, and no server that could create the first one is alive.
 func (s *inheritingServer) denies() bool {
-	if !s.announced.deny.Load() {
+	if !s.announced.Denies() {
 		return false
 	}
 	if s.secondary || slices.ContainsFunc(*s.announced.servers.Load(), server.CanBootstrapACLs) {

@@ -1,4 +1,4 @@
-package agent
+package tokenresolver
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 
 // A serverResolver resolves tokens from a server's own state, as far as the server's status allows.
 type serverResolver struct {
-	*aclResolver
+	*Resolver
 	node       *raftstore.Node
 	stored     *aclstore.Resolver
 	took       *telemetry.Sample
@@ -30,13 +30,13 @@ type serverResolver struct {
 	preview     atomic.Pointer[raftstore.Preview] // nil once the server has caught up
 }
 
-func newServerResolver(ar *aclResolver, node *raftstore.Node) *serverResolver {
-	stored := ar.newResolver()
-	stored.DB, stored.Context = node.DB, ar.ctx
-	stored.Hit, stored.Miss = ar.Metrics.Counter("acl.token.cache_hit").Inc, ar.Metrics.Counter("acl.token.cache_miss").Inc
-	r := &serverResolver{aclResolver: ar, node: node, stored: stored, took: ar.Metrics.Sample("acl.ResolveToken"), provisional: ar.newResolver()}
-	if ar.Cfg.Node.Adopted && !server.Populated(node) {
-		r.consulTokens = ar.readConsulTokens(stored.LocalOnly)
+func newServerResolver(base *Resolver, node *raftstore.Node) *serverResolver {
+	stored := base.newResolver()
+	stored.DB, stored.Context = node.DB, base.Context
+	stored.Hit, stored.Miss = base.Metrics.Counter("acl.token.cache_hit").Inc, base.Metrics.Counter("acl.token.cache_miss").Inc
+	r := &serverResolver{Resolver: base, node: node, stored: stored, took: base.Metrics.Sample("acl.ResolveToken"), provisional: base.newResolver()}
+	if base.Settings.Node.Adopted && !server.Populated(node) {
+		r.consulTokens = base.readConsulTokens(stored.LocalOnly)
 	}
 	return r
 }
@@ -51,8 +51,8 @@ func (r *serverResolver) Resolve(ctx context.Context, token string) (acl.Authori
 
 // lacksAnonymousPolicies reports whether this is a new secondary whose own anonymous token would hide everything.
 func (r *serverResolver) lacksAnonymousPolicies() bool {
-	replicates := r.primary != nil && r.Cfg.ACL.TokenReplication
-	return replicates && r.Cfg.ACL.DefaultPolicy == "deny" && r.node.Decide(raftstore.UseToken) == raftstore.Serve && r.awaitsReplication()
+	replicates := r.primary != nil && r.Settings.ACL.TokenReplication
+	return replicates && r.Settings.ACL.DefaultPolicy == "deny" && r.node.Decide(raftstore.UseToken) == raftstore.Serve && r.awaitsReplication()
 }
 
 // resolveAnonymousInPrimary ignores the down policy, which would open the datacenter to everyone or answer that no service exists.
@@ -93,22 +93,22 @@ func (r *serverResolver) resolveUnknown(ctx context.Context, token string, err e
 	if r.isCutoverToken(r.node, token) || (r.consulTokens.Has(token) && !server.Populated(r.node)) {
 		return acl.AllowAll(), nil
 	}
-	if r.primary != nil && !r.Cfg.ACL.TokenReplication {
+	if r.primary != nil && !r.Settings.ACL.TokenReplication {
 		if cached, ok := r.primary.Cached(token); ok {
 			return cached, nil
 		}
 	}
-	awaiting := r.Cfg.NeedsRestore() && !server.Populated(r.node)
+	awaiting := r.Settings.NeedsRestore() && !server.Populated(r.node)
 	current := server.CaughtUp(ctx, r.node) && server.HasClusterID(ctx, r.node) // before that, the first leader may still store the token
 	if current {                                                                // another server may just have created the token
 		az, err = r.stored.Resolve(token)
 	}
-	if r.primary != nil && unknownToken(err) && (!r.Cfg.ACL.TokenReplication || (current && r.awaitsReplication())) {
+	if r.primary != nil && unknownToken(err) && (!r.Settings.ACL.TokenReplication || (current && r.awaitsReplication())) {
 		az, err = r.primary.Resolve(ctx, token)
 	}
 	switch {
 	case err != nil && r.isRecoveryToken(token): // last, as a stored token may have the same secret
-		return acl.Recovery(r.Cfg.Node.Name), nil
+		return acl.Recovery(r.Settings.Node.Name), nil
 	case awaiting && unknownToken(err): // the snapshot may contain it
 		return nil, server.ErrAwaitingRestore
 	case !current && rpc.CodeOf(err) == rpc.PermissionDenied: // stale state cannot prove that a token is unknown
@@ -151,4 +151,13 @@ func (r *serverResolver) needsPreview(ctx context.Context, token string) bool {
 			return false
 		}
 	}
+}
+
+// readConsulTokens returns the tokens that may restore into a server on an adopted directory.
+func (r *Resolver) readConsulTokens(localOnly bool) datadir.ManagementTokens {
+	tokens, err := datadir.ReadManagementTokens(r.Settings.Node.DataDir, localOnly)
+	if err != nil {
+		r.Log.Warn("failed to read Consul's management tokens; the restore needs acl.tokens.initial_management", "error", err)
+	}
+	return tokens
 }

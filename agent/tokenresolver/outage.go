@@ -1,4 +1,4 @@
-package agent
+package tokenresolver
 
 import (
 	"cmp"
@@ -42,28 +42,28 @@ func unverified(err error) bool {
 }
 
 // resolutionError returns err, or the failure for which the down policy denies everything to a token.
-func (ar *aclResolver) resolutionError(az acl.Authorizer, err error) error {
-	if down, ok := az.(*acl.DownAuthorizer); ok && ar.Cfg.ACL.DownPolicy == acl.DownDeny {
+func (r *Resolver) resolutionError(az acl.Authorizer, err error) error {
+	if down, ok := az.(*acl.DownAuthorizer); ok && r.Settings.ACL.DownPolicy == acl.DownDeny {
 		return down.Cause
 	}
 	return err
 }
 
-// heartbeatsRefused implements local.Config.HeartbeatsRefused. It also verifies the token itself, because the application may have
+// HeartbeatsRefused implements local.Config.HeartbeatsRefused. It also verifies the token itself, because the application may have
 // backed off, or its heartbeat may still be waiting.
-func (p process) heartbeatsRefused(secret string, within time.Duration) bool {
-	if !p.acls.enabled() {
+func (r *Resolver) HeartbeatsRefused(secret string, within time.Duration) bool {
+	if !r.Enabled() {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(p.ctx, verificationTimeout)
+	ctx, cancel := context.WithTimeout(r.Context, verificationTimeout)
 	defer cancel()
 	start := time.Now()
-	secret = cmp.Or(secret, p.Tokens.Get(token.Default))
-	if unverified(p.agentACLBarrier(ctx, secret, true)) || unverified(p.acls.resolutionError(p.acls.resolveLocal(ctx, secret))) {
+	secret = cmp.Or(secret, r.Tokens.Get(token.Default))
+	if unverified(r.Barrier(ctx, secret, true)) || unverified(r.resolutionError(r.ResolveLocal(ctx, secret))) {
 		return true
 	}
 	if time.Since(start) >= slowVerification { // let the heartbeats finish that waited just as long
 		time.Sleep(slowVerification)
 	}
-	return p.acls.outage.within(within)
+	return r.outage.within(within)
 }

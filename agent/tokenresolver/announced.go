@@ -1,4 +1,4 @@
-package agent
+package tokenresolver
 
 import (
 	"context"
@@ -13,9 +13,9 @@ import (
 // firstServerWait is how long an agent waits for its new gossip pool to find a server, before it assumes that none denies by default.
 const firstServerWait = 2 * time.Second
 
-// An announcedPolicy tracks whether another server of this datacenter announces default deny in gossip. An agent that omits
+// An AnnouncedPolicy tracks whether another server of this datacenter announces default deny in gossip. An agent that omits
 // acl.enabled or acl.default_policy follows that. It is safe for concurrent use.
-type announcedPolicy struct {
+type AnnouncedPolicy struct {
 	self    string // this agent's node ID
 	deny    atomic.Bool
 	servers atomic.Pointer[[]gossip.Member] // the other servers that gossip knows
@@ -24,15 +24,27 @@ type announcedPolicy struct {
 	endWait func()
 }
 
-func newAnnouncedPolicy(self string) *announcedPolicy {
-	p := &announcedPolicy{self: self, waited: make(chan struct{})}
+func newAnnouncedPolicy(self string) *AnnouncedPolicy {
+	p := &AnnouncedPolicy{self: self, waited: make(chan struct{})}
 	p.endWait = sync.OnceFunc(func() { close(p.waited) })
 	p.servers.Store(new([]gossip.Member))
 	return p
 }
 
-// observe takes an event of the LAN pool. A failed server still counts, or an outage would open the other agents.
-func (p *announcedPolicy) observe(e gossip.Event, lan *gossip.Pool) {
+// Denies reports whether another server announces default deny.
+func (p *AnnouncedPolicy) Denies() bool { return p.deny.Load() }
+
+// StartWait starts the time limit of the wait for the first server. The caller calls end when the LAN pool has stopped.
+func (p *AnnouncedPolicy) StartWait() (end func()) {
+	timer := time.AfterFunc(firstServerWait, p.endWait)
+	return func() {
+		timer.Stop()
+		p.endWait()
+	}
+}
+
+// Observe takes an event of the LAN pool. A failed server still counts, or an outage would open the other agents.
+func (p *AnnouncedPolicy) Observe(e gossip.Event, lan *gossip.Pool) {
 	wasServer := slices.ContainsFunc(*p.servers.Load(), func(m gossip.Member) bool { return m.Name == e.Member.Name })
 	if e.Type != gossip.EventsLost && !e.Member.Meta.Server && !wasServer {
 		return
@@ -46,12 +58,12 @@ func (p *announcedPolicy) observe(e gossip.Event, lan *gossip.Pool) {
 }
 
 // knows reports whether gossip has the server with a node ID.
-func (p *announcedPolicy) knows(id string) bool {
+func (p *AnnouncedPolicy) knows(id string) bool {
 	return id == p.self || slices.ContainsFunc(*p.servers.Load(), func(m gossip.Member) bool { return m.Meta.ID == id })
 }
 
 // awaitServer blocks until gossip has found another server, or firstServerWait has passed.
-func (p *announcedPolicy) awaitServer(ctx context.Context) error {
+func (p *AnnouncedPolicy) awaitServer(ctx context.Context) error {
 	select {
 	case <-p.waited:
 		return nil
