@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/fsnotify/fsnotify"
@@ -53,7 +54,7 @@ func (w *sourceWatch) run(ctx context.Context, log *slog.Logger, reload func()) 
 		case err := <-w.events.Errors:
 			log.Warn("auto_reload_config", "error", err)
 		case <-debounce.C:
-			files, err := abandon.Do(ctx, scans, readStep(w.sources.Paths), func() (map[string]os.FileInfo, error) {
+			files, err := abandon.Do(ctx, scans, "read "+strings.Join(w.sources.Paths, ", "), func() (map[string]os.FileInfo, error) {
 				err := w.watchDirs()
 				return w.statFiles(), err
 			})

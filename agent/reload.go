@@ -67,7 +67,7 @@ func (a *Agent) applyReload(ctx context.Context) (needRestart []string, err erro
 	if err != nil {
 		return nil, err
 	}
-	certs, err := a.transport.readCerts(ctx, certsConfig(fresh))
+	certs, err := a.transport.monitor.Read(ctx, certsConfig(fresh))
 	if err != nil {
 		return nil, fmt.Errorf("certificates: %w", err)
 	}
@@ -76,16 +76,13 @@ func (a *Agent) applyReload(ctx context.Context) (needRestart []string, err erro
 	}
 	before := a.transport.tlsRequirements()
 	if err := a.transport.certs.Install(certs); err != nil {
-		if len(a.transport.certs.Paths()) > 0 { // otherwise no poll would end the problem
-			a.transport.reloadErr.Store(&err)
-		}
+		a.transport.monitor.ReloadFailed(err)
 		a.restoreAuditSinks()
 		return nil, fmt.Errorf("certificates: %w", err)
 	}
 	a.enforceTLS(before)
 	a.keyring.SetKeys(keys)
-	a.transport.reloadErr.Store(new(error))
-	a.transport.logCertProblems()
+	a.transport.monitor.Reloaded()
 	a.Tokens.Configure(&fresh.ACL.Tokens) // before the services, which may need the new tokens
 	if err := a.local.Reload(definitionsOf(fresh), localSettings(fresh)); err != nil {
 		a.restoreAuditSinks()

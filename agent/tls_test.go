@@ -314,7 +314,7 @@ func TestRefusedReloadWithoutTLSIsNoProblem(t *testing.T) {
 	if err := s.Reload(); err == nil || !strings.Contains(err.Error(), "cert_file") {
 		t.Fatalf("reload with an invalid certificate: %v", err)
 	}
-	s.transport.reportCerts()
+	s.transport.monitor.Check()
 	if got := s.Problems.LastError(problem.CertificateReloadFailed); got != "" {
 		t.Errorf("the problem remains: %s", got)
 	}

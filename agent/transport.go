@@ -9,12 +9,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"lictor/agent/certmonitor"
 	"lictor/agent/config"
 	"lictor/agent/server"
 	"lictor/gossip"
 	"lictor/internal/foundation/sys/socket"
-	"lictor/internal/foundation/telemetry"
 	"lictor/internal/foundation/tlsconfig"
+	meshca "lictor/internal/mesh/ca"
 	"lictor/internal/rpc"
 )
 
@@ -24,11 +25,8 @@ type transport struct {
 	network gossip.Network
 	dialer  socket.Dialer
 	certs   *tlsconfig.Store
-	mux     *rpc.Mux // nil on client agents
-
-	certsInvalid  atomic.Bool           // reportCerts last found an invalid certificate
-	certsExpiring atomic.Int64          // how many expiring ones it found
-	reloadErr     atomic.Pointer[error] // why the changed certificate files were not loaded; nil or a nil error if they were
+	mux     *rpc.Mux             // nil on client agents
+	monitor *certmonitor.Monitor // set by openTLS
 
 	server   atomic.Pointer[server.Server] // nil on client agents, and until openMode has created it
 	gateways *gatewayDialer                // nil unless this server is configured to federate through mesh gateways
@@ -55,16 +53,19 @@ func (tr *transport) openTLS() error {
 	if err := tr.certs.Load(certsConfig(tr.Cfg)); err != nil {
 		return err
 	}
-	tr.logCertProblems()
-	tr.Metrics.Collect(func(emit telemetry.Emit) {
-		if at, ok := tr.certs.Expires(); ok {
-			emit("agent.tls.cert.expiry", time.Until(at).Seconds())
-		}
-		if cas := tr.certs.LimitingCAs(); len(cas) > 0 {
-			emit("agent.tls.ca.expiry", time.Until(cas[0].Certificate.NotAfter).Seconds())
-		}
-	})
-	tr.tasks.Go(tr.watchCerts)
+	tr.monitor = certmonitor.New(certmonitor.Config{Certs: tr.certs, Settings: tr.Cfg, Current: tr.current.Load, MeshRoot: tr.meshRoot,
+		Files: tr.files, Tick: tr.tick, Log: tr.Log, Problems: tr.Problems})
+	tr.monitor.Check()
+	tr.Metrics.Collect(tr.monitor.Collect)
+	tr.tasks.Go(func() { tr.monitor.Run(tr.ctx) })
+	return nil
+}
+
+// meshRoot implements certmonitor.Config.MeshRoot. It is safe to call at any time.
+func (tr *transport) meshRoot() *meshca.Root {
+	if s := tr.server.Load(); s != nil {
+		return s.MeshRoot()
+	}
 	return nil
 }
 
