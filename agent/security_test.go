@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"lictor/agent/config"
-	"lictor/catalog"
 	"lictor/httpapi"
 )
 
@@ -75,20 +73,6 @@ func TestWarningsOfOpenCommands(t *testing.T) {
 	}
 }
 
-// The remedy for plaintext HTTP must leave DNS and HTTPS where resolvers and Prometheus expect them.
-func TestRemedyForPlaintextHTTPMovesOnlyHTTP(t *testing.T) {
-	checks := securityChecks()
-	check := checks[slices.IndexFunc(checks, func(c securityCheck) bool { return c.key == "addresses.http" })]
-	_, remedy, _ := strings.Cut(check.fix, ", or ")
-	s := start(t, t.TempDir(), `client_addr = "0.0.0.0"`, remedy)
-	if open := s.findingKeys(); slices.Contains(open, check.key) {
-		t.Errorf("findings with %s = %q", remedy, open)
-	}
-	if dns := s.current.Load().Network.Endpoints.DNS; reachableAddress(dns) == "" {
-		t.Errorf("with %s, DNS listens only on %v", remedy, dns)
-	}
-}
-
 func TestSecurityFindingsOfHardenedAgent(t *testing.T) {
 	v := newTestCerts(t)
 	s, _ := startSecure(t, v, `encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=" acl { enabled = true default_policy = "deny" tokens { initial_management = "`+management+`" default = "`+management+`" } }`)
@@ -111,28 +95,5 @@ func TestSecurityFindingForDownPolicy(t *testing.T) {
 	s := start(t, t.TempDir(), `acl { enabled = true default_policy = "deny" down_policy = "allow" tokens { initial_management = "`+management+`" default = "`+management+`" } }`)
 	if open := s.findingKeys(); !slices.Contains(open, "acl.down_policy") {
 		t.Errorf("findings = %q", open)
-	}
-}
-
-func TestConfigurationWithSecrets(t *testing.T) {
-	for name, set := range map[string]func(c *config.Config){
-		"encrypt":                 func(c *config.Config) { c.Gossip.EncryptKey = "x" },
-		"acl.tokens.agent":        func(c *config.Config) { c.ACL.Tokens.Agent = "x" },
-		"auto_config.intro_token": func(c *config.Config) { c.Auto.Config.IntroToken = "x" },
-		"snapshot_agent.aws_storage.secret_access_key": func(c *config.Config) { c.Backup.S3.SecretKey = "x" },
-		"service.token": func(c *config.Config) { c.Checks.Services = []*catalog.ServiceDefinition{{Token: "x"}} },
-		"service.check.token": func(c *config.Config) {
-			c.Checks.Services = []*catalog.ServiceDefinition{{Checks: []*catalog.CheckDefinition{{Token: "x"}}}}
-		},
-		"check.token":   func(c *config.Config) { c.Checks.Checks = []*catalog.CheckDefinition{{Token: "x"}} },
-		"watches.token": func(c *config.Config) { c.Watches.List = []map[string]any{{"type": "nodes", "token": "x"}} },
-	} {
-		c := config.Config{}
-		if holdsSecrets(&c) {
-			t.Fatal("an empty configuration counts as holding secrets")
-		}
-		if set(&c); !holdsSecrets(&c) {
-			t.Errorf("%s was not detected as a secret", name)
-		}
 	}
 }

@@ -1,8 +1,7 @@
-package agent
+package security
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io/fs"
 	"net"
@@ -13,70 +12,69 @@ import (
 
 	"lictor/agent/config"
 	"lictor/catalog"
-	"lictor/httpapi"
 	"lictor/internal/acl"
-	"lictor/internal/foundation/abandon"
 	"lictor/internal/foundation/tlsconfig"
 )
 
-// securityCheck detects one kind of insecure setting.
-type securityCheck struct {
+// A check detects one kind of insecure setting.
+type check struct {
 	key    string
-	detect func(a *Agent, c *config.Config) (text string)
+	detect func(s *Checker, c *config.Config) (text string)
 	fix    string
 }
 
-// securityChecks lists the checks of lictor check-security.
-func securityChecks() []securityCheck {
-	return []securityCheck{
+// checks lists the checks of lictor check-security.
+func checks() []check {
+	return []check{
 		{"addresses.http", plaintextHTTP, "ports { http = -1 https = 8501 }, or addresses { http = \"127.0.0.1\" }"},
-		{"addresses.grpc", func(_ *Agent, c *config.Config) string {
+		{"addresses.grpc", func(_ *Checker, c *config.Config) string {
 			address := reachableAddress(c.Network.Endpoints.GRPC)
 			return when(address != "", fmt.Sprintf("xDS is served in plaintext at %s, tokens and private keys included", address))
 		}, "ports { grpc = -1 grpc_tls = 8503 }, or addresses { grpc = \"127.0.0.1\" }"},
-		{"acl.enabled", func(a *Agent, c *config.Config) string {
-			if followsServers(a, c) {
+		{"acl.enabled", func(s *Checker, c *config.Config) string {
+			if followsServers(s, c) {
 				return when(!c.ACL.Enabled, followsServersText)
 			}
 			return when(!c.ACL.Enabled, "ACLs are disabled: anyone who can reach the API has full access")
 		}, "acl { enabled = true default_policy = \"deny\" }"},
-		{"acl.default_policy", func(a *Agent, c *config.Config) string {
-			if followsServers(a, c) {
+		{"acl.default_policy", func(s *Checker, c *config.Config) string {
+			if followsServers(s, c) {
 				return when(c.ACL.Enabled, followsServersText)
 			}
 			return when(c.ACL.Enabled && c.ACL.DefaultPolicy != "deny", "requests that match no ACL rule are allowed")
 		}, "acl { default_policy = \"deny\" }"},
-		{"acl.down_policy", func(_ *Agent, c *config.Config) string {
-			return when(c.ACL.Enabled && c.ACL.DownPolicy == acl.DownAllow, "all requests are allowed while the servers are unreachable, so isolating this agent bypasses ACLs")
+		{"acl.down_policy", func(_ *Checker, c *config.Config) string {
+			return when(c.ACL.Enabled && c.ACL.DownPolicy == acl.DownAllow,
+				"all requests are allowed while the servers are unreachable, so isolating this agent bypasses ACLs")
 		}, "acl { down_policy = \"extend-cache\" }"},
 		{"encrypt", plaintextGossip, "encrypt = \"...\", with a key from lictor keygen"},
-		{"encrypt_verify_incoming", func(a *Agent, c *config.Config) string {
-			return when(a.pools.lan.Encrypted() && !c.Gossip.VerifyIncoming, "unencrypted gossip is accepted")
+		{"encrypt_verify_incoming", func(s *Checker, c *config.Config) string {
+			return when(s.GossipEncrypted() && !c.Gossip.VerifyIncoming, "unencrypted gossip is accepted")
 		}, "encrypt_verify_incoming = true"},
-		{"encrypt_verify_outgoing", func(a *Agent, c *config.Config) string {
-			return when(a.pools.lan.Encrypted() && !c.Gossip.VerifyOutgoing, "gossip is sent in plaintext")
+		{"encrypt_verify_outgoing", func(s *Checker, c *config.Config) string {
+			return when(s.GossipEncrypted() && !c.Gossip.VerifyOutgoing, "gossip is sent in plaintext")
 		}, "encrypt_verify_outgoing = true"},
-		{"tls.internal_rpc.verify_incoming", func(_ *Agent, c *config.Config) string {
+		{"tls.internal_rpc.verify_incoming", func(_ *Checker, c *config.Config) string {
 			return when(c.Server.Server && !c.TLS.InternalRPC.VerifyIncoming,
 				fmt.Sprintf("port %d accepts unauthenticated plaintext RPC and Raft connections", c.Network.Ports.Server))
 		}, "tls { internal_rpc { verify_incoming = true } }"},
-		{"tls.internal_rpc.verify_outgoing", func(_ *Agent, c *config.Config) string {
+		{"tls.internal_rpc.verify_outgoing", func(_ *Checker, c *config.Config) string {
 			return when(!c.TLS.InternalRPC.VerifyOutgoing, "RPCs to servers, including their tokens, are sent in plaintext")
 		}, "tls { internal_rpc { verify_outgoing = true } }"},
-		{"tls.internal_rpc.verify_server_hostname", func(_ *Agent, c *config.Config) string {
+		{"tls.internal_rpc.verify_server_hostname", func(_ *Checker, c *config.Config) string {
 			return when(!c.TLS.InternalRPC.VerifyName, "any certificate signed by the CA, including a client agent's, can impersonate a server")
 		}, "tls { internal_rpc { verify_server_hostname = true } }"},
 		{"tls.https.tls_min_version", oldTLS, "tls { defaults { tls_min_version = \"TLSv1_2\" } }"},
-		{"enable_script_checks", func(_ *Agent, c *config.Config) string {
+		{"enable_script_checks", func(_ *Checker, c *config.Config) string {
 			return when(c.Checks.Scripts, "anyone who can register a check can run commands on this agent")
 		}, "enable_local_script_checks = true, instead of enable_script_checks"},
-		{"enable_debug", func(_ *Agent, c *config.Config) string {
+		{"enable_debug", func(_ *Checker, c *config.Config) string {
 			return when(c.HTTP.Debug && !c.ACL.Enabled, "anyone who can reach the API can read pprof profiles, which expose process memory")
 		}, "enable_debug = false"},
-		{"limits.http_max_conns_per_client", func(_ *Agent, c *config.Config) string {
+		{"limits.http_max_conns_per_client", func(_ *Checker, c *config.Config) string {
 			return when(c.Limits.HTTPMaxConns == 0, "one client can exhaust the HTTP connections")
 		}, "limits { http_max_conns_per_client = 200 }"},
-		{"limits.rpc_max_conns_per_client", func(_ *Agent, c *config.Config) string {
+		{"limits.rpc_max_conns_per_client", func(_ *Checker, c *config.Config) string {
 			return when(c.Server.Server && c.Limits.RPCMaxConns == 0, "one client can exhaust the RPC connections")
 		}, "limits { rpc_max_conns_per_client = 100 }"},
 		{"tls.internal_rpc.key_file", readableKeys, "chmod 600 these files"},
@@ -88,8 +86,8 @@ func securityChecks() []securityCheck {
 const followsServersText = "this key is omitted, so the agent relies on servers that deny by default: its own endpoints are open while it knows none, " +
 	"and a client agent always answers their reads"
 
-func followsServers(a *Agent, c *config.Config) bool {
-	return c.ACL.Inherits && a.acls.Announced().Denies()
+func followsServers(s *Checker, c *config.Config) bool {
+	return c.ACL.Inherits && s.ServersDeny()
 }
 
 func when(insecure bool, text string) string {
@@ -99,43 +97,8 @@ func when(insecure bool, text string) string {
 	return ""
 }
 
-// warnOfOpenCommands logs a warning for each setting that lets a caller without a token run commands on this host.
-func (a *Agent) warnOfOpenCommands() {
-	c := a.Cfg
-	if c.ACL.Enabled && c.ACL.DefaultPolicy == "deny" {
-		return
-	}
-	const denyByDefault = "enable ACLs with acl.default_policy = \"deny\""
-	if e := &c.Network.Endpoints; c.Checks.Scripts && len(e.HTTP)+len(e.HTTPS) > 0 && len(c.HTTP.WriteNetworks) == 0 {
-		a.Log.Warn("anyone who can reach the HTTP API can run commands on this host through script checks: " +
-			"replace enable_script_checks with enable_local_script_checks, set http_config.allow_write_http_from, or " + denyByDefault)
-	}
-	if !c.Node.DisableRemoteExec {
-		a.Log.Warn("anyone who can reach an agent's HTTP API can run commands on this host through remote exec: set disable_remote_exec, or " + denyByDefault)
-	}
-}
-
-// securityFindings runs all security checks. Warnings are opt-in, because older clients treat every entry as a failure.
-func (p process) securityFindings(ctx context.Context, warnings bool) []httpapi.SecurityFinding {
-	c := p.current.Load()
-	all := []httpapi.SecurityFinding{}
-	for _, i := range securityChecks() {
-		text, err := abandon.Do(p.ctx, p.files, "check "+i.key, func() (string, error) { return i.detect(p.Agent, c), nil })
-		if err != nil {
-			text = "failed to " + err.Error()
-		}
-		if text != "" {
-			all = append(all, httpapi.SecurityFinding{Key: i.key, Text: text, Close: i.fix})
-		}
-	}
-	if warnings {
-		all = append(all, p.dnsTokenWarnings(ctx)...)
-	}
-	return all
-}
-
 // plaintextHTTP reports plaintext HTTP listeners that other hosts can reach.
-func plaintextHTTP(_ *Agent, c *config.Config) string {
+func plaintextHTTP(_ *Checker, c *config.Config) string {
 	address := reachableAddress(c.Network.Endpoints.HTTP)
 	return when(address != "", fmt.Sprintf("the API is served in plaintext at %s, tokens included", address))
 }
@@ -154,11 +117,12 @@ func reachableAddress(listeners []config.Listen) string {
 	return ""
 }
 
-func plaintextGossip(a *Agent, c *config.Config) string {
-	return when(!a.pools.lan.Encrypted(), fmt.Sprintf("gossip is not encrypted: anyone who can reach port %d can read it, join and send events", c.Network.Ports.SerfLAN))
+func plaintextGossip(s *Checker, c *config.Config) string {
+	return when(!s.GossipEncrypted(),
+		fmt.Sprintf("gossip is not encrypted: anyone who can reach port %d can read it, join and send events", c.Network.Ports.SerfLAN))
 }
 
-func oldTLS(a *Agent, c *config.Config) string {
+func oldTLS(s *Checker, c *config.Config) string {
 	for p, t := range []*config.TLSProtocol{&c.TLS.InternalRPC, &c.TLS.HTTPS} {
 		if t.MinVersion == "TLSv1_0" || t.MinVersion == "TLSv1_1" {
 			return fmt.Sprintf("insecure version %s is accepted on %s", t.MinVersion, []tlsconfig.Protocol{tlsconfig.RPC, tlsconfig.HTTPS}[p])
@@ -168,7 +132,7 @@ func oldTLS(a *Agent, c *config.Config) string {
 }
 
 // readableKeys reports key files that other users can read.
-func readableKeys(_ *Agent, c *config.Config) string {
+func readableKeys(_ *Checker, c *config.Config) string {
 	var insecure []string
 	for _, f := range []string{c.TLS.InternalRPC.KeyFile, c.TLS.HTTPS.KeyFile, c.AtRest.KeyFile} {
 		if f != "" && !slices.Contains(insecure, f) && readable(f, 0o077) {
@@ -182,7 +146,7 @@ func readableKeys(_ *Agent, c *config.Config) string {
 }
 
 // readableData reports a data directory that other users can list. Its files have their own permissions.
-func readableData(_ *Agent, c *config.Config) string {
+func readableData(_ *Checker, c *config.Config) string {
 	for _, name := range []string{"serf/local.keyring", "serf/remote.keyring", "raft/raft.db"} {
 		if f := filepath.Join(c.DataDir(), name); c.DataDir() != "" && readable(f, 0o007) && readable(filepath.Dir(f), 0o007) && readable(c.DataDir(), 0o007) {
 			return "all users on this host can read " + f
@@ -192,11 +156,11 @@ func readableData(_ *Agent, c *config.Config) string {
 }
 
 // readableSources reports world-readable configuration files if the configuration has secrets.
-func readableSources(a *Agent, c *config.Config) string {
+func readableSources(s *Checker, c *config.Config) string {
 	if !holdsSecrets(c) {
 		return ""
 	}
-	for _, f := range a.sources.Files() {
+	for _, f := range s.Sources.Files() {
 		if readable(f, 0o004) {
 			return "the configuration contains secrets, and all users on this host can read " + f
 		}
@@ -221,15 +185,4 @@ func holdsSecrets(c *config.Config) bool {
 func readable(path string, perm fs.FileMode) bool {
 	info, err := os.Stat(path)
 	return err == nil && runtime.GOOS != "windows" && info.Mode().Perm()&perm != 0
-}
-
-// dnsTokenWarnings returns the warning of check-security about the DNS token, if there is one.
-func (p process) dnsTokenWarnings(ctx context.Context) []httpapi.SecurityFinding {
-	if !p.Cfg.ACL.Enabled || len(p.Cfg.Network.Endpoints.DNS) == 0 {
-		return nil
-	}
-	if problem, _ := p.dnsToken.Check(ctx); problem != "" {
-		return []httpapi.SecurityFinding{{Key: "acl.tokens.dns", Text: problem, Close: p.dnsToken.Fix(), Warning: true}}
-	}
-	return nil
 }
