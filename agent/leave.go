@@ -23,7 +23,7 @@ func (a *Agent) Leave(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 		defer cancel()
 		a.Log.Info("leaving the cluster")
-		a.watches.stopSingletons() // leaving would invalidate their sessions before they record their last run
+		a.watches.StopSingletons() // leaving would invalidate their sessions before they record their last run
 		a.local.StopProbes()
 		hasOtherVoters := a.server != nil && a.server.Departure.TransferLeadership(ctx)
 		a.local.Leave()

@@ -102,7 +102,7 @@ func (a *Agent) applyReload(ctx context.Context) (needRestart []string, err erro
 	if err := a.Metrics.SetFilter(fresh.Telemetry.FilterDefault, fresh.Telemetry.PrefixFilter); err != nil {
 		return nil, fmt.Errorf("telemetry.prefix_filter: %w", err)
 	}
-	a.watches.replaceWatches(fresh.Watches.Definitions())
+	a.watches.Replace(fresh.Watches.Definitions())
 	if a.server != nil {
 		if err := a.server.Reload(fresh); err != nil {
 			return nil, err

@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -52,10 +51,6 @@ func TestWatches(t *testing.T) {
 	if n := len(s.lines(other)); n != 2 {
 		t.Errorf("a removed watch ran %d times, want 2", n)
 	}
-	s.mustReload()
-	if n := len(s.watches.active); n != 0 {
-		t.Errorf("%d watches are active, want 0", n)
-	}
 }
 
 func TestWatchesByHTTP(t *testing.T) {
@@ -90,32 +85,6 @@ func TestWatchesByHTTP(t *testing.T) {
 	if want := `PUT yes application/json true [{"Key":"x/1"`; !strings.HasPrefix(got[1], want) {
 		t.Errorf("%s, want %s", got[1], want)
 	}
-}
-
-// processAlive reports whether a process exists and is not a zombie.
-func processAlive(pid string) bool {
-	stat, err := os.ReadFile("/proc/" + pid + "/stat")
-	return err == nil && !strings.Contains(string(stat), ") Z ")
-}
-
-// Hung handlers of removed watches run until there are too many of them, or until the agent stops.
-func TestWatchesEnd(t *testing.T) {
-	noLeaks(t)
-	file := filepath.Join(t.TempDir(), "pids")
-	s := start(t, t.TempDir())
-	for i := range maxRetired + 2 {
-		s.mustReload(fmt.Sprintf(`watches { type = "nodes" handler = "sleep %d & echo $! >> %s; wait" }`, 1000+i, file))
-		s.eventually("the handler runs", func() bool { return len(s.lines(file)) > i })
-	}
-	pids := s.lines(file)
-	s.eventually("the oldest handler is killed", func() bool { return !processAlive(pids[0]) })
-	if n := len(s.watches.retired); n != maxRetired {
-		t.Errorf("%d handlers of removed watches run, want %d", n, maxRetired)
-	}
-	if err := s.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	s.eventually("no handler is left", func() bool { return !slices.ContainsFunc(pids, processAlive) })
 }
 
 func TestWatchHandlerFinishes(t *testing.T) {

@@ -1,7 +1,7 @@
-package agent
+// Package watchrunner runs the watches in an agent's configuration against its HTTP API, in process, and replaces them at a reload.
+package watchrunner
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -10,9 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -21,12 +19,19 @@ import (
 	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/sys/subprocess"
-	"lictor/internal/foundation/telemetry"
 )
 
-// watches holds the running watches. A reload keeps unchanged ones, so that no result is delivered twice.
-type watches struct {
-	*lifecycle
+// Config holds the dependencies of a Runner. All fields are required.
+type Config struct {
+	Context  context.Context // canceled when the agent stops
+	Go       func(func())    // starts a goroutine that the agent's shutdown waits for
+	Log      *slog.Logger
+	Problems *problem.Tracker
+}
+
+// A Runner holds the running watches. A reload keeps unchanged ones, so that no result is delivered twice. It is safe for concurrent use.
+type Runner struct {
+	Config
 	api http.Handler
 
 	drainer subprocess.Drainer // for the background jobs of handlers
@@ -73,72 +78,72 @@ func (h *runningWatch) setBusy(busy bool) bool {
 
 func (h *runningWatch) ended() bool { return retry.Closed(h.done) }
 
-// startWatches starts the configured watches.
-func (w *watches) startWatches(api http.Handler, metrics *telemetry.Registry, definitions []watch.Definition) error {
-	w.api = api
-	metrics.Collect(w.locks.collect)
-	w.active = map[string]*runningWatch{}
-	w.onStop(func() error { w.stopWatches(); return nil })
-	w.replaceWatches(definitions)
-	return nil
+// New returns a Runner that runs nothing before Start.
+func New(c Config) *Runner { return &Runner{Config: c} }
+
+// Start starts the configured watches, which send their requests to api. The caller must call Stop.
+func (r *Runner) Start(api http.Handler, definitions []watch.Definition) {
+	r.api = api
+	r.active = map[string]*runningWatch{}
+	r.Replace(definitions)
 }
 
-// stopWatches kills all handlers and waits for them, but only a second for those that cannot be killed.
-func (w *watches) stopWatches() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.stopped = true
-	for _, h := range w.all() {
+// Stop kills all handlers and waits for them, but only a second for those that cannot be killed.
+func (r *Runner) Stop() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stopped = true
+	for _, h := range r.all() {
 		h.kill()
 	}
-	for _, h := range w.all() {
+	for _, h := range r.all() {
 		<-h.done
 	}
-	w.drainer.Close()
+	r.drainer.Close()
 }
 
 // all returns the retired and the active watches. The caller holds mu.
-func (w *watches) all() []*runningWatch {
-	return slices.AppendSeq(slices.Clone(w.retired), maps.Values(w.active))
+func (r *Runner) all() []*runningWatch {
+	return slices.AppendSeq(slices.Clone(r.retired), maps.Values(r.active))
 }
 
-// replaceWatches stops removed watches and starts new ones. It does not wait for the handlers of removed watches, because
+// Replace stops removed watches and starts new ones. It does not wait for the handlers of removed watches, because
 // a handler may itself have requested the reload.
-func (w *watches) replaceWatches(definitions []watch.Definition) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.stopped || w.active == nil {
+func (r *Runner) Replace(definitions []watch.Definition) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.stopped || r.active == nil {
 		return
 	}
 	wanted := map[string]watch.Definition{}
 	for _, d := range definitions {
 		wanted[identity(d, wanted)] = d
 	}
-	for id, h := range w.active {
+	for id, h := range r.active {
 		if _, ok := wanted[id]; !ok {
-			delete(w.active, id)
-			w.retire(h)
+			delete(r.active, id)
+			r.retire(h)
 		}
 	}
 	for id, d := range wanted {
-		if w.active[id] == nil {
-			w.active[id] = w.start(d)
+		if r.active[id] == nil {
+			r.active[id] = r.start(d)
 		}
 	}
 }
 
 // retire stops a watch and tracks it until its handler has finished. The caller holds mu.
-func (w *watches) retire(h *runningWatch) {
+func (r *Runner) retire(h *runningWatch) {
 	if busy := h.stop(); !busy {
 		<-h.done
 		return
 	}
-	w.retired = append(slices.DeleteFunc(w.retired, (*runningWatch).ended), h)
-	if len(w.retired) > maxRetired {
-		w.Log.Warn("killing the oldest handler of a removed watch: too many are still running", "limit", maxRetired)
-		w.retired[0].kill()
-		<-w.retired[0].done
-		w.retired = slices.Delete(w.retired, 0, 1)
+	r.retired = append(slices.DeleteFunc(r.retired, (*runningWatch).ended), h)
+	if len(r.retired) > maxRetired {
+		r.Log.Warn("killing the oldest handler of a removed watch: too many are still running", "limit", maxRetired)
+		r.retired[0].kill()
+		<-r.retired[0].done
+		r.retired = slices.Delete(r.retired, 0, 1)
 	}
 }
 
@@ -157,22 +162,22 @@ func identity(d watch.Definition, taken map[string]watch.Definition) string {
 }
 
 // start runs one watch in a goroutine until it is stopped.
-func (w *watches) start(d watch.Definition) *runningWatch {
-	ctx, cancel := context.WithCancel(w.ctx)
+func (r *Runner) start(d watch.Definition) *runningWatch {
+	ctx, cancel := context.WithCancel(r.Context)
 	queryCtx, endQuery := context.WithCancel(ctx)
 	h := &runningWatch{endQuery: endQuery, kill: cancel, done: make(chan struct{}), singleton: d.Singleton}
-	log := w.Log.With("module", "agent.watch", "type", d.Type)
+	log := r.Log.With("module", "agent.watch", "type", d.Type)
 	target := cmp.Or(d.Key, d.Prefix, d.Name, d.Service, d.ServiceID, d.State)
 	if script, ok := d.Handler.(*watch.Script); ok {
-		d.Handler = &watch.Script{Args: script.Args, Line: script.Line, Drainer: &w.drainer, Guarded: d.Singleton, Log: log.With("target", target)}
+		d.Handler = &watch.Script{Args: script.Args, Line: script.Line, Drainer: &r.drainer, Guarded: d.Singleton, Log: log.With("target", target)}
 	}
-	source := &localAPI{handler: w.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
+	source := &localAPI{handler: r.api, token: d.Token, datacenter: d.Datacenter, stale: d.Stale}
 	handle := func(ctx context.Context, c watch.Change) error { return h.handle(ctx, d.Handler, c, log) }
-	w.tasks.Go(func() {
+	r.Go(func() {
 		defer close(h.done)
 		defer cancel()
 		if d.Singleton {
-			w.runSingleton(queryCtx, d, &watch.Singleton{Source: source, Handle: func(held context.Context, c watch.Change) error {
+			r.runSingleton(queryCtx, d, &watch.Singleton{Source: source, Handle: func(held context.Context, c watch.Change) error {
 				run, kill := context.WithCancel(ctx)
 				defer kill()
 				defer context.AfterFunc(held, kill)()
@@ -181,8 +186,8 @@ func (w *watches) start(d watch.Definition) *runningWatch {
 			return
 		}
 		subject := strings.TrimSpace(d.Type + " " + target)
-		defer w.Problems.Report(problem.WatchFailed, subject, nil)
-		plan, err := watch.New(reportingSource{source, w.Problems, subject}, d.Query)
+		defer r.Problems.Report(problem.WatchFailed, subject, nil)
+		plan, err := watch.New(reportingSource{source, r.Problems, subject}, d.Query)
 		if err != nil {
 			log.Error("failed to start watch", "error", err)
 			return
@@ -229,97 +234,4 @@ func (h *runningWatch) handle(ctx context.Context, handler watch.Handler, c watc
 		log.Error("watch handler failed", "error", err, "index", c.Index, "output", output)
 	}
 	return nil
-}
-
-// localAPI calls the agent's HTTP API in process.
-type localAPI struct {
-	handler           http.Handler
-	token, datacenter string
-	stale             bool
-}
-
-// Get implements watch.Source.
-func (o *localAPI) Get(ctx context.Context, q watch.Request) (watch.Response, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1"+q.Path, nil)
-	if err != nil {
-		return watch.Response{}, err
-	}
-	r.URL.Path = q.Path + q.Name
-	r.URL.RawPath = q.Path + strings.ReplaceAll(url.PathEscape(q.Name), ".", "%2E")
-	r.URL.RawQuery = o.parameters(q).Encode()
-	got := o.serve(r)
-	switch {
-	case ctx.Err() != nil:
-		return watch.Response{}, ctx.Err()
-	case got.full:
-		return watch.Response{}, errors.New("watch response exceeds the size limit")
-	}
-	result := watch.Response{Hash: got.header.Get("X-Consul-ContentHash")}
-	result.Index, _ = strconv.ParseUint(got.header.Get("X-Consul-Index"), 10, 64)
-	switch got.status {
-	case 0, http.StatusOK:
-		result.Body = got.body.Bytes()
-	case http.StatusNotFound:
-		result.Missing = true
-	default:
-		return watch.Response{}, watch.ResponseError(got.status, got.header, got.body.Bytes())
-	}
-	return result, nil
-}
-
-func (o *localAPI) serve(r *http.Request) *recorder {
-	r.RequestURI = r.URL.RequestURI()
-	r.RemoteAddr = "127.0.0.1:0"
-	if o.token != "" {
-		r.Header.Set("X-Consul-Token", o.token)
-	}
-	got := &recorder{header: http.Header{}}
-	o.handler.ServeHTTP(got, r)
-	return got
-}
-
-func (o *localAPI) parameters(q watch.Request) url.Values {
-	out := url.Values{}
-	for name, values := range q.Query {
-		out[name] = values
-	}
-	if o.datacenter != "" {
-		out.Set("dc", o.datacenter)
-	}
-	if o.stale {
-		out.Set("stale", "")
-	}
-	if q.Index > 0 {
-		out.Set("index", strconv.FormatUint(q.Index, 10))
-	}
-	if q.Hash != "" {
-		out.Set("hash", q.Hash)
-	}
-	return out
-}
-
-// maxWatchResponse limits a watch response, in bytes.
-const maxWatchResponse = 64 << 20
-
-// A recorder buffers an HTTP response.
-type recorder struct {
-	header http.Header
-	status int
-	body   bytes.Buffer
-	full   bool // the response exceeded the limit
-}
-
-func (r *recorder) Header() http.Header { return r.header }
-
-func (r *recorder) WriteHeader(status int) {
-	if r.status == 0 {
-		r.status = status
-	}
-}
-
-func (r *recorder) Write(b []byte) (int, error) {
-	if r.full = r.full || r.body.Len()+len(b) > maxWatchResponse; r.full {
-		return len(b), nil
-	}
-	return r.body.Write(b)
 }

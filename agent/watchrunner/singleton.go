@@ -1,11 +1,8 @@
-package agent
+package watchrunner
 
 import (
-	"bytes"
 	"context"
-	"fmt"
 	"log/slog"
-	"net/http"
 	"sync"
 	"time"
 
@@ -42,38 +39,41 @@ func (l *singletonLocks) collect(emit telemetry.Emit) {
 	}
 }
 
+// Collect emits, for each lock key, whether a singleton watch of this agent holds it.
+func (r *Runner) Collect(emit telemetry.Emit) { r.locks.collect(emit) }
+
 // runSingleton runs a singleton watch until ctx is done. s must have its Source and Handle.
-func (w *watches) runSingleton(ctx context.Context, d watch.Definition, s *watch.Singleton, log *slog.Logger) {
-	s.Query, s.Key, s.Locks = d.Query, d.LockKey(), &localAPI{handler: w.api, token: d.Token}
+func (r *Runner) runSingleton(ctx context.Context, d watch.Definition, s *watch.Singleton, log *slog.Logger) {
+	s.Query, s.Key, s.Locks = d.Query, d.LockKey(), &localAPI{handler: r.api, token: d.Token}
 	log = log.With("key", s.Key)
 	s.Failed = func(err error, next time.Duration) {
-		w.Problems.Report(problem.WatchFailed, s.Key, err)
+		r.Problems.Report(problem.WatchFailed, s.Key, err)
 		problem.WatchFailed.LogError(log, "singleton watch failed", "error", err, "retry_in", next)
 	}
 	s.Held = func(held bool) {
 		if held {
-			w.Problems.Report(problem.WatchFailed, s.Key, nil)
+			r.Problems.Report(problem.WatchFailed, s.Key, nil)
 			log.Info("acquired the lock of a singleton watch")
-			w.locks.add(s.Key, 0, 1)
+			r.locks.add(s.Key, 0, 1)
 		} else {
 			log.Info("no longer holding the lock of a singleton watch")
-			w.locks.add(s.Key, 0, -1)
+			r.locks.add(s.Key, 0, -1)
 		}
 	}
-	w.locks.add(s.Key, 1, 0)
-	defer w.locks.add(s.Key, -1, 0)
-	defer w.Problems.Report(problem.WatchFailed, s.Key, nil)
+	r.locks.add(s.Key, 1, 0)
+	defer r.locks.add(s.Key, -1, 0)
+	defer r.Problems.Report(problem.WatchFailed, s.Key, nil)
 	if err := s.Run(ctx); ctx.Err() == nil {
 		log.Error("failed to start watch", "error", err)
 	}
 }
 
-// stopSingletons kills the singleton watches and waits until they have released their locks, which needs a working agent.
-func (w *watches) stopSingletons() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// StopSingletons kills the singleton watches and waits until they have released their locks, which needs a working agent.
+func (r *Runner) StopSingletons() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	var singletons []*runningWatch
-	for _, h := range w.all() {
+	for _, h := range r.all() {
 		if h.singleton {
 			h.kill()
 			singletons = append(singletons, h)
@@ -82,20 +82,4 @@ func (w *watches) stopSingletons() {
 	for _, h := range singletons {
 		<-h.done
 	}
-}
-
-// Put implements watch.LockAPI.
-func (o *localAPI) Put(ctx context.Context, path string, body []byte) ([]byte, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://127.0.0.1"+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	got := o.serve(r)
-	if got.status != 0 && got.status != http.StatusOK {
-		return nil, watch.ResponseError(got.status, got.header, got.body.Bytes())
-	}
-	if got.body.Len() == 0 {
-		return nil, fmt.Errorf("no response to PUT %s", path)
-	}
-	return got.body.Bytes(), nil
 }

@@ -1,0 +1,123 @@
+package watchrunner
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"lictor/agent/watch"
+)
+
+// localAPI calls the agent's HTTP API in process.
+type localAPI struct {
+	handler           http.Handler
+	token, datacenter string
+	stale             bool
+}
+
+// Get implements watch.Source.
+func (o *localAPI) Get(ctx context.Context, q watch.Request) (watch.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1"+q.Path, nil)
+	if err != nil {
+		return watch.Response{}, err
+	}
+	r.URL.Path = q.Path + q.Name
+	r.URL.RawPath = q.Path + strings.ReplaceAll(url.PathEscape(q.Name), ".", "%2E")
+	r.URL.RawQuery = o.parameters(q).Encode()
+	got := o.serve(r)
+	switch {
+	case ctx.Err() != nil:
+		return watch.Response{}, ctx.Err()
+	case got.full:
+		return watch.Response{}, errors.New("watch response exceeds the size limit")
+	}
+	result := watch.Response{Hash: got.header.Get("X-Consul-ContentHash")}
+	result.Index, _ = strconv.ParseUint(got.header.Get("X-Consul-Index"), 10, 64)
+	switch got.status {
+	case 0, http.StatusOK:
+		result.Body = got.body.Bytes()
+	case http.StatusNotFound:
+		result.Missing = true
+	default:
+		return watch.Response{}, watch.ResponseError(got.status, got.header, got.body.Bytes())
+	}
+	return result, nil
+}
+
+// Put implements watch.LockAPI.
+func (o *localAPI) Put(ctx context.Context, path string, body []byte) ([]byte, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://127.0.0.1"+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	got := o.serve(r)
+	if got.status != 0 && got.status != http.StatusOK {
+		return nil, watch.ResponseError(got.status, got.header, got.body.Bytes())
+	}
+	if got.body.Len() == 0 {
+		return nil, fmt.Errorf("no response to PUT %s", path)
+	}
+	return got.body.Bytes(), nil
+}
+
+func (o *localAPI) serve(r *http.Request) *recorder {
+	r.RequestURI = r.URL.RequestURI()
+	r.RemoteAddr = "127.0.0.1:0"
+	if o.token != "" {
+		r.Header.Set("X-Consul-Token", o.token)
+	}
+	got := &recorder{header: http.Header{}}
+	o.handler.ServeHTTP(got, r)
+	return got
+}
+
+func (o *localAPI) parameters(q watch.Request) url.Values {
+	out := url.Values{}
+	for name, values := range q.Query {
+		out[name] = values
+	}
+	if o.datacenter != "" {
+		out.Set("dc", o.datacenter)
+	}
+	if o.stale {
+		out.Set("stale", "")
+	}
+	if q.Index > 0 {
+		out.Set("index", strconv.FormatUint(q.Index, 10))
+	}
+	if q.Hash != "" {
+		out.Set("hash", q.Hash)
+	}
+	return out
+}
+
+// maxWatchResponse limits a watch response, in bytes.
+const maxWatchResponse = 64 << 20
+
+// A recorder buffers an HTTP response.
+type recorder struct {
+	header http.Header
+	status int
+	body   bytes.Buffer
+	full   bool // the response exceeded the limit
+}
+
+func (r *recorder) Header() http.Header { return r.header }
+
+func (r *recorder) WriteHeader(status int) {
+	if r.status == 0 {
+		r.status = status
+	}
+}
+
+func (r *recorder) Write(b []byte) (int, error) {
+	if r.full = r.full || r.body.Len()+len(b) > maxWatchResponse; r.full {
+		return len(b), nil
+	}
+	return r.body.Write(b)
+}
