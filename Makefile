@@ -1,38 +1,5 @@
-GO ?= go
-BIN := bin/lictor
-PREFIX ?= /usr/local
-PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 freebsd/amd64 windows/amd64
-DISCOVER_PLATFORMS ?= $(PLATFORMS)
-VERSION := $(shell sed -n 's/.*lictorVersion = "\(.*\)"/\1/p' cmd/lictor/buildinfo.go)
-COMMIT := $(shell test -e .git && git rev-parse HEAD 2>/dev/null)
-DATE := $(shell test -e .git && git log -1 --no-show-signature --format=%cI 2>/dev/null)
-# If Go cannot download the toolchain in go.mod, it works only outside the module. A version that the user has named stays required.
-ifeq ($(shell $(GO) version >/dev/null 2>&1 || $(GO) -C / env GOTOOLCHAIN 2>/dev/null),auto)
-$(warning cannot download the Go version that go.mod names, so the installed Go is used)
-export GOTOOLCHAIN := local
-endif
-# Aligning functions to 16 bytes instead of 32 saves half a megabyte on amd64.
-GO_LDFLAGS = -s -w -funcalign=16 -X main.lictorVersion=$(VERSION) -X main.buildCommit=$(COMMIT) -X main.buildDate=$(DATE)
-# Leave out the validation code of Envoy's types, which halves their size, and gRPC's request tracing.
-TAGS := disable_pgv,grpcnotrace
-# Every go command gets the same flags, so that each package is compiled once. Without debug information, which the binaries
-# omit anyway, and with less garbage collection, the compiler needs a quarter less CPU.
-BUILD_FLAGS := -tags=$(TAGS) -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=600'
-export GOFLAGS := $(filter-out $(BUILD_FLAGS),$(shell $(GO) -C / env GOFLAGS 2>/dev/null)) $(BUILD_FLAGS)
-export CGO_ENABLED := 0
-WEB := httpapi/ui/web
-WEB_DEPS := $(WEB)/node_modules/.package-lock.json
-# The previous release is the last row of this table. It is built from git history. In a checkout without it, copy its files to these paths.
-PREVIOUS_COMMIT := $(shell sed -n '$$s/.* //p' internal/test/kit/proccluster/releases.txt)
-PREVIOUS := bin/lictor-$(PREVIOUS_COMMIT)
-PREVIOUS_K8S := bin/lictor-k8s-$(PREVIOUS_COMMIT)
-PREVIOUS_CHART := bin/chart-$(PREVIOUS_COMMIT).tgz
-GO_TEST = $(GO) test -vet=off
-# $(call list,PREFIX) FILE prints the targets that start with PREFIX and have a comment.
-list = awk -F ':.* \#\# ' '/^\#\#@/ { print substr($$0, 5) } NF > 1 && /^[a-z0-9-]+:/ { sub(/^$(1)/, "", $$1); printf "  %-15s %s\n", $$1, $$2 }'
-
-# Every target whose name has no slash or dot is a command, not a file.
-.PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
+# `make help` lists the targets.
+include dist/variables.mk
 
 ##@ Build and install
 
@@ -58,8 +25,6 @@ ui-pictures: build $(WEB_DEPS)
 	cd $(WEB) && npx playwright test -c tests/pictures
 bench-chart:
 	$(GO) run ./internal/test/bench/chart
-upgrade-fixtures: $(PREVIOUS)
-	$(UPGRADE_TEST) -run TestGenerateFixtures -generate
 clean: ## remove bin/
 	rm -rf bin
 
@@ -141,15 +106,12 @@ vulncheck:
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) ./cmd/lictor
 	$(GO) run -C cmd/lictor-discover golang.org/x/vuln/cmd/govulncheck@v1.10.0 -tags $(TAGS) .
 
-include internal/test/e2e/suites.mk internal/test/e2e/setup.mk internal/test/bench/suites.mk
+# Every target whose name has no slash or dot is a command, not a file.
+.PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
+
+include internal/test/e2e/previous.mk internal/test/e2e/suites.mk internal/test/e2e/setup.mk internal/test/bench/suites.mk
 e2e-% bench-%:
 	@echo "unknown suite $*: 'make $(firstword $(subst -, ,$@))' lists the suites" >&2; exit 2
 
 $(WEB_DEPS): $(WEB)/package.json $(WEB)/package-lock.json
 	cd $(WEB) && npm ci --ignore-scripts --no-audit --no-fund
-$(PREVIOUS):
-	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(PREVIOUS_COMMIT) $@
-$(PREVIOUS_K8S):
-	GO='$(GO)' TAGS=$(TAGS) .ci/build-release $(PREVIOUS_COMMIT) $@ cmd/lictor-k8s
-$(PREVIOUS_CHART):
-	mkdir -p bin && git archive --prefix=lictor/ -o $@ $(PREVIOUS_COMMIT):dist/helm/lictor

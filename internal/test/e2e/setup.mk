@@ -1,5 +1,5 @@
 # What the steps in .ci/steps need. It is downloaded and built first, so that suites can run side by side and without a network.
-.PHONY: modules web-deps api-clients previous previous-k8s skewable skewable-k8s
+.PHONY: modules web-deps api-clients skewable skewable-k8s
 
 modules:
 	for module in . cmd/lictor-k8s cmd/lictor-discover dist/tools internal/test/bench/peers; do $(GO) mod download -C $$module || exit; done
@@ -12,9 +12,6 @@ skewable:
 	$(GO) build -overlay bin/overlay/overlay.json -ldflags '$(GO_LDFLAGS)' -o bin/lictor-skewable ./cmd/lictor
 skewable-k8s: skewable
 	$(GO) build -C cmd/lictor-k8s -overlay $(abspath bin/overlay/overlay.json) -ldflags '$(GO_LDFLAGS)' -o $(abspath bin/lictor-k8s-skewable) .
-
-previous: $(PREVIOUS)
-previous-k8s: $(PREVIOUS_K8S)
 
 # cross-OS-ARCH fills the build cache for a platform.
 cross-%:

@@ -95,8 +95,10 @@ func TestBuildAndDemosAvoidNewerAndGNUFeatures(t *testing.T) {
 	}, "|")
 	const makeSyntax = `\.(ONESHELL|SHELLFLAGS|RECIPEPREFIX)|\$\((file|let|intcmp) |^[\w.]+ *(!=|::=)|^(undefine|private) |^define .*=| &:`
 	for pattern, names := range map[string][]string{
-		shell:      {"Makefile", "dist/cluster", "dist/federation", "dist/mesh", "dist/install", "dist/check-go", "cmd/lictor-discover/build"},
-		makeSyntax: {"Makefile", "internal/test/e2e/suites.mk", "internal/test/e2e/setup.mk", "internal/test/bench/suites.mk"},
+		shell: {"Makefile", "dist/variables.mk", "internal/test/e2e/previous.mk", "dist/cluster", "dist/federation", "dist/mesh", "dist/install",
+			"dist/check-go", "cmd/lictor-discover/build"},
+		makeSyntax: {"Makefile", "dist/variables.mk", "internal/test/e2e/previous.mk", "internal/test/e2e/suites.mk", "internal/test/e2e/setup.mk",
+			"internal/test/bench/suites.mk"},
 	} {
 		feature := regexp.MustCompile(pattern)
 		for _, name := range names {
