@@ -68,7 +68,8 @@ func (a *Agent) startJoining() {
 		gp.lanJoin.Enable(join.RetryJoin)
 	}
 	a.tasks.Go(func() {
-		if gp.awaitClusterID(); onLAN && !joinFirst {
+		gp.awaitClusterID()
+		if onLAN && !joinFirst {
 			gp.lanJoin.Enable(join.RetryJoin)
 		}
 		if onWAN && gp.awaitRestoreOfPrimary() {

@@ -168,7 +168,8 @@ func (h *Host) connect(ctx context.Context, q *request, address string) (*server
 	verify := func(s tls.ConnectionState) error {
 		responded, server.leaf = true, s.PeerCertificates[0]
 		err := enrollment.VerifyServer(slices.Concat(s.PeerCertificates, q.known), name, enrollment.Trust{CAHash: q.pin, Retired: true})
-		if server.pinned = err == nil; len(q.roots) == 0 {
+		server.pinned = err == nil
+		if len(q.roots) == 0 {
 			return err
 		}
 		err = enrollment.VerifyServer(s.PeerCertificates, name, enrollment.Trust{Roots: q.roots, Retired: true})

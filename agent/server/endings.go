@@ -95,7 +95,8 @@ func (l *endingLog) add(message string, attrs ...any) {
 
 // run writes the queued lines once their commands are committed, until ctx is done. Call lead first.
 func (l *endingLog) run(ctx context.Context, log *slog.Logger) {
-	for ended := false; !ended; _ = retry.Sleep(ctx, time.Second) {
+	for {
+		ended := false
 		select {
 		case <-l.wake:
 		case <-ctx.Done():
@@ -114,5 +115,9 @@ func (l *endingLog) run(ctx context.Context, log *slog.Logger) {
 		if omitted > 0 {
 			log.Info("omitted log lines about invalidated sessions and renamed nodes", "count", omitted)
 		}
+		if ended {
+			return
+		}
+		_ = retry.Sleep(ctx, time.Second) // if ctx ends, the next round writes the remaining lines
 	}
 }
