@@ -1,12 +1,27 @@
 package apiclient
 
 import (
+	"context"
 	"net"
+	"net/url"
 	"strconv"
 	"strings"
 )
 
-// Member is a gossip pool member, from /v1/agent/members.
+// MembersPath is the path of the list of gossip members.
+const MembersPath = "/v1/agent/members"
+
+// Members returns the members of the LAN pool that the token can read, including those that have left.
+func (c *Client) Members(ctx context.Context) ([]Member, error) {
+	return getAs[[]Member](ctx, c, MembersPath, nil)
+}
+
+// WANMembers is Members for the WAN pool, which only servers know.
+func (c *Client) WANMembers(ctx context.Context) ([]Member, error) {
+	return getAs[[]Member](ctx, c, MembersPath, url.Values{"wan": {"1"}})
+}
+
+// Member is a gossip pool member.
 type Member struct {
 	Name   string
 	Addr   string

@@ -23,8 +23,8 @@ func Send(ctx context.Context, cl *apiclient.Client, method, path string, in, ou
 
 // ServerNode returns the node name of a healthy server in the client's datacenter, for creating sessions.
 func ServerNode(ctx context.Context, cl *apiclient.Client, datacenter string) (string, error) {
-	var servers []struct{ Node struct{ Node string } }
-	if err := cl.Get(ctx, "/v1/health/service/consul", url.Values{"passing": {"1"}}, &servers); err != nil {
+	servers, _, err := cl.ServiceHealth(ctx, "consul", url.Values{"passing": {"1"}})
+	if err != nil {
 		return "", Failf("Failed to find a server of datacenter %s: %w", datacenter, err)
 	}
 	if len(servers) == 0 {

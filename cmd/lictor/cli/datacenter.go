@@ -63,13 +63,12 @@ func (cn *Connection) RequireOwnDatacenter(ctx context.Context) error {
 
 // agentDatacenter returns the agent's datacenter. It needs either agent:read or a server.
 func agentDatacenter(ctx context.Context, cl *apiclient.Client) (string, error) {
-	var self struct{ Config struct{ Datacenter string } }
-	err := cl.Get(ctx, "/v1/agent/self", nil, &self)
+	self, err := cl.Self(ctx)
 	if !errors.As(err, new(*apiclient.Status)) {
 		return self.Config.Datacenter, err
 	}
-	var nearest []string // the agent's own comes first
-	if cl.Get(ctx, "/v1/catalog/datacenters", nil, &nearest) != nil || len(nearest) == 0 {
+	nearest, listErr := cl.Datacenters(ctx)
+	if listErr != nil || len(nearest) == 0 {
 		return "", err
 	}
 	return nearest[0], nil

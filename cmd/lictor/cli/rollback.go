@@ -30,8 +30,8 @@ func (c *Console) WatchRollback(ctx context.Context, cl *apiclient.Client) (warn
 func oldestRelease(ctx context.Context, cl *apiclient.Client) string {
 	ctx, cancel := context.WithTimeout(ctx, rollbackCheckTimeout)
 	defer cancel()
-	var status struct{ OldestRelease string }
-	if cl.Get(ctx, "/v1/operator/upgrade", nil, &status) != nil {
+	status, err := cl.UpgradeStatus(ctx)
+	if err != nil {
 		return ""
 	}
 	return status.OldestRelease

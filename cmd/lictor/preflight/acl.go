@@ -10,6 +10,7 @@ import (
 
 	"lictor/internal/acl"
 	"lictor/internal/acl/store"
+	"lictor/internal/apiclient"
 	"lictor/internal/filter"
 )
 
@@ -27,7 +28,7 @@ func listACLs[T any](k *Cluster, kind string) ([]T, error) {
 }
 
 func (k *Cluster) policies() ([]*store.Policy, error) {
-	list, listErr := listACLs[struct{ ID string }](k, "policies")
+	list, listErr := listACLs[apiclient.ListedPolicy](k, "policies")
 	var ids []string
 	for _, p := range list {
 		ids = append(ids, p.ID)

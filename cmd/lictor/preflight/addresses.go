@@ -15,7 +15,7 @@ const anyIPv4 = "0.0.0.0"
 func isOpenOnPublicAddress(k *Cluster) bool {
 	s := k.running
 	address, _ := netip.ParseAddr(s.AdvertiseAddrLAN) // an invalid one is not public
-	protected := k.encrypted && (s.deniesByACLs() || s.TLS.InternalRPC.VerifyIncoming)
+	protected := k.encrypted && (k.deniesByACLs() || s.TLS.InternalRPC.VerifyIncoming)
 	return s.ServerMode && s.BindAddr == anyIPv4 && config.IsInternetAddr(address) && !protected
 }
 

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"lictor/agent/config"
+	"lictor/internal/apiclient"
 	"lictor/internal/foundation/reason"
 	"lictor/internal/foundation/textfile"
 )
@@ -126,7 +127,7 @@ func (k *Cluster) mayInheritACLs() bool {
 	if k.Files != nil {
 		return k.Files.Config.ACL.Inherits
 	}
-	return !k.running.deniesByACLs()
+	return !k.deniesByACLs()
 }
 
 func hasClientWithoutACLSettings(k *Cluster) ([]string, error) {
@@ -134,7 +135,7 @@ func hasClientWithoutACLSettings(k *Cluster) ([]string, error) {
 		servers, err := k.memberNames(Member.announcesACLs)
 		return foundIf(len(servers) > 0 && k.mayInheritACLs(), "the client agent %q does not deny by default, and its servers have ACLs", k.Node), err
 	}
-	if !k.running.deniesByACLs() {
+	if !k.deniesByACLs() {
 		return nil, nil
 	}
 	clients, err := k.memberNames(func(m Member) bool { return !m.IsServer() })
@@ -158,7 +159,7 @@ func hasServerWithoutACLs(k *Cluster) ([]string, error) {
 }
 
 func awaitsFinalization(k *Cluster) ([]string, error) {
-	status, err := Get[struct{ Finalized *bool }](k, "/v1/operator/upgrade", nil)
+	status, err := Get[apiclient.UpgradeStatus](k, apiclient.UpgradePath, nil)
 	if reason.Is(err, reason.NeedsLictor) { // the servers run Consul
 		return nil, nil
 	}

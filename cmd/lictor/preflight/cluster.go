@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"lictor/agent/config"
@@ -72,25 +71,14 @@ type Cluster struct {
 	fetch     fetchFunc
 	responses map[string]response
 	version   string // of Consul
-	running   settings
+	running   apiclient.DebugConfig
 	encrypted bool // LAN gossip
 	hasACLs   bool // on the agent or on a server
 }
 
-// settings is the part of /v1/agent/self's DebugConfig that notes depend on.
-type settings struct {
-	ServerMode, ACLsEnabled    bool
-	ACLDefaultPolicy           string
-	ACLResolverSettings        struct{ ACLDefaultPolicy string } // in newer versions of Consul
-	ACLInitialManagementToken  string
-	DefaultIntentionPolicy     string
-	BindAddr, AdvertiseAddrLAN string
-	AdvertiseAddrWAN           string
-	GRPCPort, GRPCTLSPort      int
-	TLS                        struct{ InternalRPC, GRPC struct{ VerifyIncoming bool } }
+func (k *Cluster) deniesByACLs() bool {
+	return k.running.ACLsEnabled && k.running.ACLDefaultPolicy == "deny"
 }
-
-func (s settings) deniesByACLs() bool { return s.ACLsEnabled && s.ACLDefaultPolicy == "deny" }
 
 // Open reads the settings of an agent. The context also governs the Cluster's later reads.
 func Open(ctx context.Context, cl *apiclient.Client) (*Cluster, error) {
@@ -99,19 +87,12 @@ func Open(ctx context.Context, cl *apiclient.Client) (*Cluster, error) {
 
 func open(fetch fetchFunc) (*Cluster, error) {
 	k := &Cluster{fetch: fetch, responses: map[string]response{}}
-	self, err := Get[struct {
-		Config      struct{ Datacenter, NodeName, Version string }
-		DebugConfig settings
-		Stats       struct {
-			Build struct{ Lictor string }
-			LAN   struct{ Encrypted string } `json:"serf_lan"`
-		}
-	}](k, "/v1/agent/self", nil)
+	self, err := Get[apiclient.Self](k, apiclient.SelfPath, nil)
 	if err != nil {
 		return nil, err
 	}
 	k.Datacenter, k.Node, k.version = self.Config.Datacenter, self.Config.NodeName, self.Config.Version
-	k.Release, _, _ = strings.Cut(self.Stats.Build.Lictor, "-")
+	k.Release = self.Release()
 	k.running, k.encrypted = self.DebugConfig, self.Stats.LAN.Encrypted == "true"
 	k.running.ACLDefaultPolicy = cmp.Or(k.running.ACLDefaultPolicy, k.running.ACLResolverSettings.ACLDefaultPolicy)
 	members, _ := k.Members() // the notes that need them report the error
@@ -130,7 +111,7 @@ func (m Member) announcesACLs() bool { return m.IsServer() && m.Tags["acls"] == 
 
 // Members returns the members of the datacenter that have not left.
 func (k *Cluster) Members() ([]Member, error) {
-	members, err := Get[[]Member](k, "/v1/agent/members", url.Values{"releases": {""}})
+	members, err := Get[[]Member](k, apiclient.MembersPath, url.Values{"releases": {""}})
 	return slices.DeleteFunc(members, func(m Member) bool { return m.State() == "left" }), err
 }
 

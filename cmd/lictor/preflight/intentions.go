@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
 	"lictor/internal/mesh/configentry"
 )
 
@@ -55,7 +56,7 @@ func (k *Cluster) deniesIntentions() bool {
 	if policy := k.intentionPolicy(); policy != "" {
 		return policy == configentry.Deny
 	}
-	return k.running.deniesByACLs()
+	return k.deniesByACLs()
 }
 
 // byDefault is the traffic to some proxies that the default policy decides.
@@ -154,7 +155,7 @@ func (k *Cluster) serversDeny() (bool, error) {
 	if intentions.covers(call{unused, unused}) {
 		return false, errUndecided
 	}
-	verdict, err := Get[struct{ Allowed bool }](k, "/v1/connect/intentions/check", url.Values{"source": {unused}, "destination": {unused}})
+	verdict, err := Get[apiclient.IntentionCheck](k, apiclient.IntentionCheckPath, url.Values{"source": {unused}, "destination": {unused}})
 	return err == nil && !verdict.Allowed, err
 }
 

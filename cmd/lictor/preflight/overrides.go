@@ -23,7 +23,7 @@ func overridesLackPermission(k *Cluster) ([]string, error) {
 	if len(services) == 0 {
 		return nil, servicesErr
 	}
-	if !k.running.ServerMode && k.running.ACLsEnabled && !k.running.deniesByACLs() {
+	if !k.running.ServerMode && k.running.ACLsEnabled && !k.deniesByACLs() {
 		return nil, errUndecided // the default policy of the servers decides
 	}
 	tokens, err := k.applicationTokens()

@@ -25,8 +25,8 @@ func NewDatacenters(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var names []string
-		if err := cl.Get(ctx, "/v1/catalog/datacenters", nil, &names); err != nil {
+		names, err := cl.Datacenters(ctx)
+		if err != nil {
 			return cli.Failf("Error listing datacenters: %w", err)
 		}
 		return report.Print(cli.NonNil(names), func() { c.Printf("%s\n", strings.Join(names, "\n")) })

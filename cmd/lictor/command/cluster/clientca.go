@@ -25,18 +25,14 @@ func checkClientCAs(t config.TLS, httpsOpen, grpcOpen bool) error {
 
 // checkFinish fails if the last step of a CA rotation would lock programs out of the agent that api calls.
 func checkFinish(ctx context.Context, c *cli.Console, api *apiclient.Client) error {
-	var self struct {
-		DebugConfig struct {
-			TLS         config.TLS
-			HTTPSAddrs  []string
-			GRPCTLSPort int
-		}
-	}
-	if err := api.Get(ctx, "/v1/agent/self", nil, &self); err != nil { // the rotation itself does not need agent:read
+	self, err := api.Self(ctx)
+	if err != nil { // the rotation itself does not need agent:read
 		c.Warnf("Warning: failed to check whether verify_incoming for HTTPS or gRPC depends on the old CA: %v\n", err)
 		return nil
 	}
-	lockout := checkClientCAs(self.DebugConfig.TLS, len(self.DebugConfig.HTTPSAddrs) > 0, self.DebugConfig.GRPCTLSPort > 0)
+	running := self.DebugConfig
+	tls := config.TLS{HTTPS: tlsProtocol(running.TLS.HTTPS), GRPC: tlsProtocol(running.TLS.GRPC)}
+	lockout := checkClientCAs(tls, len(running.HTTPSAddrs) > 0, running.GRPCTLSPort > 0)
 	if lockout == nil {
 		return nil
 	}
@@ -45,4 +41,8 @@ func checkFinish(ctx context.Context, c *cli.Console, api *apiclient.Client) err
 		return err
 	}
 	return fmt.Errorf("%w\nDo that on every agent with this setting and run lictor reload, or use -force", lockout)
+}
+
+func tlsProtocol(v apiclient.ClientVerification) config.TLSProtocol {
+	return config.TLSProtocol{VerifyIncoming: v.VerifyIncoming, CAFile: v.CAFile, CAPath: v.CAPath}
 }

@@ -126,9 +126,8 @@ func metricsToken(ctx context.Context, api *apiclient.Client) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	type token struct{ Description, SecretID string }
-	var tokens []token
-	if err := api.Get(ctx, "/v1/acl/tokens", url.Values{"policy": {policy.ID}}, &tokens); err != nil {
+	tokens, err := api.Tokens(ctx, url.Values{"policy": {policy.ID}})
+	if err != nil {
 		return "", err
 	}
 	for _, t := range tokens {
@@ -136,7 +135,7 @@ func metricsToken(ctx context.Context, api *apiclient.Client) (string, error) {
 			return t.SecretID, nil
 		}
 	}
-	var created token
+	var created apiclient.ListedToken
 	err = cli.Send(ctx, api, http.MethodPut, "/v1/acl/token", map[string]any{"Description": metricsDescription, "Policies": []any{policy}}, &created)
 	return created.SecretID, err
 }

@@ -48,13 +48,8 @@ func NewRemove(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 // isOnlyVoter reports false if the Raft configuration cannot be read.
 func isOnlyVoter(ctx context.Context, api *apiclient.Client, node string) bool {
-	type peer struct {
-		Node  string
-		Voter bool
-	}
-	var raft struct{ Servers []peer }
-	err := api.Get(ctx, "/v1/operator/raft/configuration", nil, &raft)
-	voters := slices.DeleteFunc(raft.Servers, func(p peer) bool { return !p.Voter })
+	raft, err := api.RaftConfiguration(ctx)
+	voters := slices.DeleteFunc(raft.Servers, func(p apiclient.RaftServer) bool { return !p.Voter })
 	return err == nil && len(voters) == 1 && strings.EqualFold(voters[0].Node, node)
 }
 

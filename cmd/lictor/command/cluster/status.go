@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/httpapi"
 	"lictor/internal/apiclient"
 	"lictor/internal/enrollment"
-	"lictor/raftstore/autopilot"
 )
 
 const (
@@ -130,7 +130,7 @@ func federationWarnings(s enrollment.Status) (warnings []string) {
 }
 
 func settingWarnings(ctx context.Context, api *apiclient.Client) (warnings []string) {
-	var state struct{ DifferingSettings []autopilot.Difference }
+	var state httpapi.AutopilotState
 	if err := api.Get(ctx, "/v1/operator/autopilot/state", nil, &state); err != nil {
 		return []string{fmt.Sprintf("failed to compare the servers' settings: %v", err)}
 	}

@@ -119,11 +119,8 @@ func (o *builtinProxy) run(ctx context.Context, cn *cli.Connection) error {
 }
 
 func (o *builtinProxy) sidecarID(ctx context.Context, cl *apiclient.Client) (string, error) {
-	var services map[string]struct {
-		Kind  string
-		Proxy struct{ DestinationServiceID string }
-	}
-	if err := cl.Get(ctx, "/v1/agent/services", nil, &services); err != nil {
+	services, err := cl.AgentServices(ctx)
+	if err != nil {
 		return "", cli.Failf("Failed looking up sidecar proxy info for %s: %w", o.sidecarFor, err)
 	}
 	var ids []string

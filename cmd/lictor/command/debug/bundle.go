@@ -29,13 +29,7 @@ type bundle struct {
 
 	progress *cli.Progress
 
-	self struct {
-		Config      struct{ NodeName, Datacenter, Version string }
-		DebugConfig struct {
-			EnableDebug bool
-			Logging     struct{ LogFilePath string }
-		}
-	}
+	self apiclient.Self
 
 	mu     sync.Mutex // guards errors
 	errors []string
@@ -45,7 +39,9 @@ type bundle struct {
 func (b *bundle) record(ctx context.Context) error {
 	b.progress = b.console.StartProgress(cli.Phase{Label: "Querying agent"})
 	defer b.progress.Stop()
-	if err := b.client.Get(ctx, "/v1/agent/self", nil, &b.self); err != nil {
+	var err error
+	b.self, err = b.client.Self(ctx)
+	if err != nil {
 		return cli.Failf("Error querying target agent: %w", err)
 	}
 	profiles := b.options.wants("pprof")
@@ -90,7 +86,7 @@ func (b *bundle) captureOnce(ctx context.Context) {
 	for _, once := range []struct {
 		target, path string
 	}{
-		{"agent", "/v1/agent/self"},
+		{"agent", apiclient.SelfPath},
 		{"host", "/v1/agent/host"},
 	} {
 		if b.options.wants(once.target) {
@@ -106,8 +102,8 @@ func (b *bundle) captureOnce(ctx context.Context) {
 // members writes the LAN and WAN members as one list. WAN member names include the datacenter.
 func (b *bundle) members(ctx context.Context) error {
 	var lan, wan []json.RawMessage
-	err := errors.Join(b.client.Get(ctx, "/v1/agent/members", nil, &lan),
-		b.client.Get(ctx, "/v1/agent/members", url.Values{"wan": {"1"}}, &wan))
+	err := errors.Join(b.client.Get(ctx, apiclient.MembersPath, nil, &lan),
+		b.client.Get(ctx, apiclient.MembersPath, url.Values{"wan": {"1"}}, &wan))
 	text, failed := json.Marshal(append(append([]json.RawMessage{}, lan...), wan...))
 	if failed != nil {
 		return failed

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
 )
 
 // NewInfo implements "lictor info".
@@ -18,10 +19,10 @@ func NewInfo(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var self struct {
+		var self struct { // apiclient.Self has only some of the statistics
 			Stats map[string]map[string]any
 		}
-		if err := cl.Get(ctx, "/v1/agent/self", nil, &self); err != nil {
+		if err := cl.Get(ctx, apiclient.SelfPath, nil, &self); err != nil {
 			return cli.Failf("Error querying agent: %w", err)
 		}
 		return report.Print(self.Stats, func() {

@@ -155,8 +155,8 @@ func (x *execution) finished(ctx context.Context, job *jobResults) bool {
 
 // alive reports whether gossip considers a node alive. It returns true if the query fails.
 func (x *execution) alive(ctx context.Context, node string) bool {
-	var checks []struct{ CheckID, Status string }
-	if err := x.client.Get(ctx, "/v1/health/node/"+node, nil, &checks); err != nil {
+	checks, err := x.client.NodeChecks(ctx, node)
+	if err != nil {
 		return true
 	}
 	for _, c := range checks {

@@ -106,8 +106,8 @@ func checkLeader(ctx context.Context, config apiclient.Config) error {
 	defer api.Close()
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
-	var leader string
-	if err := api.Get(ctx, "/v1/status/leader", nil, &leader); err != nil || leader != "" {
+	leader, err := api.Leader(ctx, nil)
+	if err != nil || leader != "" {
 		return err
 	}
 	return fmt.Errorf("%s responds, but has no leader", config.Address)
@@ -124,8 +124,8 @@ func poll(ctx context.Context, limit time.Duration, try func() error) error {
 
 // members returns the gossip members, including those that have left.
 func members(ctx context.Context, api *apiclient.Client) ([]apiclient.Member, error) {
-	var all []apiclient.Member
-	if err := api.Get(ctx, "/v1/agent/members", nil, &all); err != nil {
+	all, err := api.Members(ctx)
+	if err != nil {
 		return nil, fmt.Errorf("Error listing members: %w", err)
 	}
 	if len(all) == 0 {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/gossip"
 	"lictor/internal/apiclient"
 	"lictor/internal/foundation/tlsconfig"
 )
@@ -53,7 +54,7 @@ type liveCluster struct {
 	*cluster
 	config  apiclient.Config // of a server in the primary datacenter, with the management token
 	records tokenRecords
-	tokens  []listedToken
+	tokens  []apiclient.ListedToken
 }
 
 // inspect reads the running cluster's tokens. It returns errOutdated if the cluster has a CA or token that the directory lacks.
@@ -102,7 +103,7 @@ func (l *liveCluster) get(ctx context.Context, address, target string, out any) 
 
 // checkGossipKey queries every member, so commands that run once per host do not call it.
 func (l *liveCluster) checkGossipKey(ctx context.Context) error {
-	var pools []struct{ Keys map[string]int }
+	var pools []gossip.KeyringResponse
 	if err := l.get(ctx, l.config.Address, keyringPath+"?local-only=true", &pools); err != nil {
 		return fmt.Errorf("list gossip keys: %w", err)
 	}
@@ -150,17 +151,14 @@ func (cl *cluster) fromUnknownCA(cert *x509.Certificate) bool {
 	return slices.Contains(cert.DNSNames, tlsconfig.ServerName(cl.Datacenter, cl.Domain))
 }
 
-// A listedToken is an entry of /v1/acl/tokens.
-type listedToken struct{ AccessorID, Description string }
-
 const descriptionPrefix = "lictor init: "
 
-func (r *tokenRecord) listedIn(tokens []listedToken) bool {
-	return r != nil && slices.ContainsFunc(tokens, func(t listedToken) bool { return t.AccessorID == r.AccessorID })
+func (r *tokenRecord) listedIn(tokens []apiclient.ListedToken) bool {
+	return r != nil && slices.ContainsFunc(tokens, func(t apiclient.ListedToken) bool { return t.AccessorID == r.AccessorID })
 }
 
 // checkTokensKnown returns errOutdated if another copy of the directory has added an agent or replaced a token.
-func (cl *cluster) checkTokensKnown(records tokenRecords, tokens []listedToken) error {
+func (cl *cluster) checkTokensKnown(records tokenRecords, tokens []apiclient.ListedToken) error {
 	for _, token := range tokens {
 		name, standard := strings.CutPrefix(token.Description, descriptionPrefix)
 		name, local := strings.CutSuffix(name, " in "+cl.Datacenter)

@@ -12,6 +12,7 @@ import (
 
 	"lictor/cmd/lictor/certfile"
 	"lictor/cmd/lictor/cli"
+	"lictor/gossip"
 	"lictor/internal/apiclient"
 	"lictor/internal/foundation/textfile"
 )
@@ -112,7 +113,7 @@ func changeKeyring(ctx context.Context, api *apiclient.Client, method, key strin
 }
 
 func removeOtherKeys(ctx context.Context, api *apiclient.Client, keep string) error {
-	var pools []struct{ Keys map[string]int }
+	var pools []gossip.KeyringResponse
 	if err := api.Get(ctx, keyringPath, nil, &pools); err != nil {
 		return err
 	}

@@ -74,8 +74,8 @@ func (r *rotation) checkMembers(ctx context.Context, check func(*cluster, []apic
 		if err != nil {
 			return err
 		}
-		var datacenters []string
-		if err := api.Get(ctx, "/v1/catalog/datacenters", nil, &datacenters); err != nil {
+		datacenters, err := api.Datacenters(ctx)
+		if err != nil {
 			return cli.Failf("Error listing datacenters: %w", err)
 		}
 		for _, dc := range datacenters {

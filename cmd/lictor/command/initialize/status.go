@@ -14,6 +14,7 @@ import (
 
 	"lictor/cmd/lictor/certfile"
 	"lictor/cmd/lictor/cli"
+	"lictor/httpapi"
 	"lictor/internal/apiclient"
 )
 
@@ -141,7 +142,7 @@ func (r *driftReport) compareMembers(ctx context.Context) {
 	var all []apiclient.Member
 	server, err := r.firstResponding(ctx, r.console)
 	if err == nil {
-		err = r.get(ctx, r.endpoint(server), "/v1/agent/members", &all)
+		err = r.get(ctx, r.endpoint(server), apiclient.MembersPath, &all)
 	}
 	if err != nil {
 		r.warn("failed to list the members: %s", err)
@@ -160,15 +161,8 @@ func (r *driftReport) compareMembers(ctx context.Context) {
 }
 
 func (r *driftReport) compareAgent(ctx context.Context, a agent) {
-	var self struct {
-		DebugConfig struct{ RetryJoinLAN []string }
-		Stats       struct {
-			Agent struct {
-				SyncError string `json:"sync_error"`
-			}
-		}
-	}
-	if err := r.get(ctx, r.endpoint(a), "/v1/agent/self", &self); err != nil {
+	var self apiclient.Self
+	if err := r.get(ctx, r.endpoint(a), apiclient.SelfPath, &self); err != nil {
 		r.warn("failed to read the settings of %s: %s", a.Name, err)
 		return
 	}
@@ -190,7 +184,7 @@ func (r *driftReport) compareAgent(ctx context.Context, a agent) {
 }
 
 func (r *driftReport) checkDNSToken(ctx context.Context, a agent) error {
-	var findings []struct{ Key, Text string }
+	var findings []httpapi.SecurityFinding
 	if err := r.get(ctx, r.endpoint(a), "/v1/agent/security?warnings", &findings); err != nil {
 		r.warn("failed to check the DNS token of %s: %s", a.Name, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -45,7 +46,7 @@ type tokensCommand struct {
 	cluster  *cluster
 	api      *apiclient.Client
 	force    *bool
-	listed   []listedToken
+	listed   []apiclient.ListedToken
 	existing map[string]bool // accessor IDs of the tokens in the cluster
 }
 
@@ -109,7 +110,8 @@ func (t *tokensCommand) open(ctx context.Context) error {
 // list reads the tokens. It waits out an election.
 func (t *tokensCommand) list(ctx context.Context) (err error) {
 	transient := poll(ctx, t.wait, func() error {
-		if err = t.api.Get(ctx, "/v1/acl/tokens", map[string][]string{"consistent": {""}}, &t.listed); apiclient.IsServerError(err) {
+		t.listed, err = t.api.Tokens(ctx, url.Values{"consistent": {""}})
+		if apiclient.IsServerError(err) {
 			return fmt.Errorf("Error listing tokens: %w", err)
 		}
 		return nil
@@ -222,9 +224,8 @@ func (t *tokensCommand) create(ctx context.Context, name string, r *tokenRecord)
 	switch rules := policyRules(name); {
 	case rules != "":
 		policy := "lictor-" + name
-		var policies []struct{ Name string }
-		err := t.api.Get(ctx, "/v1/acl/policies", nil, &policies)
-		if err == nil && !slices.Contains(policies, struct{ Name string }{policy}) {
+		policies, err := t.api.Policies(ctx, nil)
+		if err == nil && !slices.ContainsFunc(policies, func(p apiclient.ListedPolicy) bool { return p.Name == policy }) {
 			err = t.api.Put(ctx, "/v1/acl/policy", nil, object{"Name": policy, "Description": "Created by lictor init tokens", "Rules": rules})
 		}
 		if err != nil {

@@ -21,8 +21,8 @@ func (records tokenRecords) lastSerial() int {
 // syncSerial marks the tokens that are newer than a restored snapshot as not yet created, and then raises the cluster's serial.
 // Without the policy, every missing token counts as revoked.
 func (t *tokensCommand) syncSerial(ctx context.Context, records tokenRecords) error {
-	var policies []struct{ ID, Name, Description string }
-	if err := t.api.Get(ctx, "/v1/acl/policies", url.Values{"consistent": {""}}, &policies); err != nil {
+	policies, err := t.api.Policies(ctx, url.Values{"consistent": {""}})
+	if err != nil {
 		return err
 	}
 	name, path := "lictor-init-serial-"+t.cluster.Datacenter, "/v1/acl/policy"

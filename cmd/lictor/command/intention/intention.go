@@ -162,8 +162,8 @@ func NewCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var response struct{ Allowed bool }
-		if err := cl.Get(ctx, "/v1/connect/intentions/check", intentionQuery(args[0], args[1]), &response); err != nil {
+		response, err := cl.CheckIntention(ctx, intentionQuery(args[0], args[1]))
+		if err != nil {
 			return &cli.ExitError{Code: cli.ExitNoMatch, Err: fmt.Errorf("Error checking the connection: %w", err)}
 		}
 		if !response.Allowed {

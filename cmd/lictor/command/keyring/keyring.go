@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/gossip"
 	"lictor/internal/apiclient"
 )
 
@@ -123,25 +124,16 @@ func (o keyringOptions) change(ctx context.Context, cl *apiclient.Client, method
 	return cl.Call(ctx, apiclient.Request{Method: method, Path: "/v1/operator/keyring", Query: o.query(), Body: strings.NewReader(body)}, nil)
 }
 
-// poolKeys is the keyring of one gossip pool, from /v1/operator/keyring.
-type poolKeys struct {
-	WAN               bool
-	Datacenter        string
-	Segment           string
-	Keys, PrimaryKeys map[string]int
-	NumNodes          int
-}
-
 func (o keyringOptions) show(ctx context.Context, report *cli.Report, cl *apiclient.Client) error {
-	var pools cli.Verbatim[[]poolKeys]
+	var pools cli.Verbatim[[]gossip.KeyringResponse]
 	if err := cl.Get(ctx, "/v1/operator/keyring", o.query(), &pools); err != nil {
 		return err
 	}
 	return report.Print(pools, func() { o.print(report.Console, pools.Value) })
 }
 
-func (o keyringOptions) print(c *cli.Console, pools []poolKeys) {
-	slices.SortStableFunc(pools, func(a, b poolKeys) int {
+func (o keyringOptions) print(c *cli.Console, pools []gossip.KeyringResponse) {
+	slices.SortStableFunc(pools, func(a, b gossip.KeyringResponse) int {
 		if a.WAN != b.WAN {
 			return map[bool]int{true: -1, false: 1}[a.WAN]
 		}
@@ -152,7 +144,7 @@ func (o keyringOptions) print(c *cli.Console, pools []poolKeys) {
 		if o.listPrimary {
 			keys = p.PrimaryKeys
 		}
-		c.PrintTextf("\n%s:\n", p.name())
+		c.PrintTextf("\n%s:\n", poolName(p))
 		var rows [][]string
 		for key, nodes := range keys {
 			rows = append(rows, []string{key, fmt.Sprintf("[%d/%d]", nodes, p.NumNodes)})
@@ -164,7 +156,7 @@ func (o keyringOptions) print(c *cli.Console, pools []poolKeys) {
 	}
 }
 
-func (p poolKeys) name() string {
+func poolName(p gossip.KeyringResponse) string {
 	switch {
 	case p.WAN:
 		return "WAN"

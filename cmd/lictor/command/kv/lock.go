@@ -67,8 +67,8 @@ func sessionNode(ctx context.Context, cl *apiclient.Client, datacenter string) (
 	if datacenter == "" {
 		return "", nil
 	}
-	var datacenters []string // The local datacenter comes first.
-	if err := cl.Get(ctx, "/v1/catalog/datacenters", nil, &datacenters); err != nil {
+	datacenters, err := cl.Datacenters(ctx)
+	if err != nil {
 		return "", err
 	}
 	if len(datacenters) > 0 && datacenters[0] == datacenter {
@@ -192,8 +192,7 @@ func (l *lockRunner) timeoutReason(ctx context.Context, err error) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
 	defer cancel()
-	var leader string
-	probeErr := l.client.Get(ctx, "/v1/status/leader", url.Values{"stale": {""}}, &leader)
+	leader, probeErr := l.client.Leader(ctx, url.Values{"stale": {""}})
 	switch {
 	case probeErr != nil:
 		return fmt.Sprintf("The agent or the servers did not respond within %s: %v", l.options.attemptTimeout(), probeErr)

@@ -44,7 +44,7 @@ func NewMembers(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		var members []listedMember
-		if err := cl.Get(ctx, "/v1/agent/members", q, &members); err != nil {
+		if err := cl.Get(ctx, apiclient.MembersPath, q, &members); err != nil {
 			return cli.Failf("Error retrieving members: %w", err)
 		}
 		defer c.ExplainList(cl, len(members) == 0)
@@ -68,17 +68,17 @@ func NewMembers(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 // warnLeaderless prints the voters' status if there is no leader. It uses standard error, because scripts parse the table,
 // and prints nothing if the query fails.
 func warnLeaderless(ctx context.Context, c *cli.Console, cl *apiclient.Client) {
-	var self struct{ Stats map[string]map[string]string }
-	if cl.Get(ctx, "/v1/agent/self", nil, &self) != nil {
+	self, err := cl.Self(ctx)
+	if err != nil {
 		return
 	}
-	if self.Stats["consul"]["stalled"] == "true" { // the other servers may have a leader
+	if self.Stats.Consul.Stalled == "true" { // the other servers may have a leader
 		fmt.Fprintln(c.Err, "This server has stalled and is not applying the Raft log. Check its disk.")
 		return
 	}
-	if voters, ok := self.Stats["consul"]["no_leader"]; ok {
+	if self.Stats.Consul.NoLeader != nil {
 		text := "There is no leader."
-		if voters != "" {
+		if voters := self.Stats.VoterStatus(); voters != "" {
 			text += " " + strings.ToUpper(voters[:1]) + voters[1:] + "."
 		}
 		fmt.Fprintln(c.Err, text)

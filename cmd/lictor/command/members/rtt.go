@@ -102,10 +102,8 @@ func findCoordinate(coordinates map[string]*coordinate, node string) *coordinate
 }
 
 func localName(ctx context.Context, cl *apiclient.Client, wan bool) (string, error) {
-	var self struct {
-		Config struct{ NodeName, Datacenter string }
-	}
-	if err := cl.Get(ctx, "/v1/agent/self", nil, &self); err != nil {
+	self, err := cl.Self(ctx)
+	if err != nil {
 		return "", cli.Failf("Unable to look up agent info: %w", err)
 	}
 	if wan {

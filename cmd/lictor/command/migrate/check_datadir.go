@@ -31,8 +31,8 @@ func (k *clusterCheck) checkDataDir(ctx context.Context) error {
 	if c == nil || !c.Server.Server {
 		return nil
 	}
-	var self serverStatus
-	if err := k.client.Get(ctx, "/v1/agent/self", nil, &self); err != nil || self.isLictor() {
+	self, err := k.client.Self(ctx)
+	if err != nil || self.IsLictor() {
 		return err
 	}
 	if _, err := os.ReadDir(filepath.Join(c.Node.DataDir, "serf")); errors.Is(err, fs.ErrPermission) {
@@ -40,7 +40,7 @@ func (k *clusterCheck) checkDataDir(ctx context.Context) error {
 		return nil
 	}
 	if c.ACL.Enabled {
-		k.checkAgentTokens(&self)
+		k.checkAgentTokens(&serverStatus{self})
 	}
 	if !wouldAdopt(c) {
 		return nil

@@ -63,13 +63,6 @@ func (s intentionSource) isLocalWildcardDeny() bool {
 	return denies && s.Name == "*" && s.Peer == "" && s.SamenessGroup == ""
 }
 
-// agentDefaults is the part of an agent's DebugConfig that decides mesh traffic without a matching intention.
-type agentDefaults struct {
-	ACLDefaultPolicy       string // older versions report it here
-	ACLResolverSettings    struct{ ACLDefaultPolicy string }
-	DefaultIntentionPolicy string
-}
-
 // checkPeerDenies warns of calls that Consul admits under default allow, because a local "*" never matches a peer there.
 func (k *clusterCheck) checkPeerDenies(p peerDenies) {
 	d := k.defaults

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"lictor/catalog"
+	"lictor/internal/apiclient"
 	"lictor/internal/mesh/configentry"
 )
 
@@ -25,7 +26,7 @@ func TestCheckWarnsOfDeniesThatCoverPeers(t *testing.T) {
 			tableRow{"config-entries", &configentry.Entry{Kind: configentry.ExportedServices, Name: "default",
 				Text: `{"Services":[{"Name":"api","Consumers":[` + c.consumers + `]}]}`}},
 			tableRow{"config-entries", &configentry.Entry{Kind: configentry.ServiceIntentions, Name: "api", Text: `{"Sources":[` + c.sources + `]}`}})
-		k := clusterCheck{checkReport: &checkReport{}, defaults: agentDefaults{ACLDefaultPolicy: c.policy}}
+		k := clusterCheck{checkReport: &checkReport{}, defaults: apiclient.DebugConfig{ACLDefaultPolicy: c.policy}}
 		if k.checkPeerDenies(inv.peerDenies); (len(k.Warnings) > 0) != c.warns || len(k.Blockers) > 0 {
 			t.Errorf("%s: warnings %v, blockers %v", name, k.Warnings, k.Blockers)
 		}

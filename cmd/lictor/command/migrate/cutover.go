@@ -89,7 +89,7 @@ func (c *cutover) run(ctx context.Context) error {
 	}
 	if c.journal.Done {
 		for _, api := range c.from {
-			if status, err := api.status(ctx); err == nil && status.Config.Server && !status.isLictor() {
+			if status, err := api.status(ctx); err == nil && status.Config.Server && !status.IsLictor() {
 				return fmt.Errorf("%s records a completed cutover, but a Consul server runs at %s", c.journal.dir, api.address)
 			}
 		}

@@ -24,80 +24,39 @@ type serverAPI struct {
 	address string
 }
 
-// serverStatus is the part of /v1/agent/self that a cutover reads. Servers answer it without a leader.
-type serverStatus struct {
-	Config struct {
-		NodeName, NodeID, Datacenter string
-		Server                       bool
-	}
-	DebugConfig struct {
-		LeaveOnTerm       bool
-		PrimaryDatacenter string
-		DataDir           string
-		Bootstrap         bool
-		ReadReplica       bool
-		WANGateways       bool `json:"ConnectMeshGatewayWANFederationEnabled"`
-
-		ACLEnableTokenPersistence *bool // Consul 1.7
-		ACLTokens                 struct{ EnablePersistence *bool }
-	}
-	Member apiclient.Member
-	Stats  struct {
-		Build  struct{ Lictor *string }
-		Consul struct {
-			ACL             string
-			Leader          string `json:"leader_addr"`
-			AwaitingRestore string `json:"awaiting_restore"` // "" without await_restore
-		}
-		LAN  poolStatus  `json:"serf_lan"`
-		WAN  *poolStatus `json:"serf_wan"`
-		Raft struct {
-			State        string
-			Term         uint64 `json:"term,string"`
-			LastLogTerm  uint64 `json:"last_log_term,string"`
-			CommitIndex  uint64 `json:"commit_index,string"`
-			AppliedIndex uint64 `json:"applied_index,string"`
-			Pending      uint64 `json:"fsm_pending,string"`
-		}
-	}
-}
-
-// poolStatus describes a server's membership in a gossip pool.
-type poolStatus struct {
-	Members         int `json:"members,string"`
-	Encrypted       string
-	KeyFingerprints string `json:"key_fingerprints"` // separated by spaces; only while a Lictor server awaits the restore
-}
+// serverStatus is a server's description of itself, which it gives without a leader.
+type serverStatus struct{ apiclient.Self }
 
 func (s *serverStatus) primary() string {
 	return cmp.Or(s.DebugConfig.PrimaryDatacenter, s.Config.Datacenter)
 }
-func (s *serverStatus) isLictor() bool   { return s.Stats.Build.Lictor != nil }
 func (s *serverStatus) isLeader() bool   { return s.Stats.Raft.State == "Leader" }
 func (s *serverStatus) isRestored() bool { return s.Stats.Consul.AwaitingRestore == "false" }
 
-// call makes a short request.
-func (s *serverAPI) call(ctx context.Context, r apiclient.Request, out any) error {
+// shortRequest calls request with a short timeout, and adds the server's address to its error.
+func shortRequest[T any](ctx context.Context, s *serverAPI, request func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
-	if err := s.Call(ctx, r, out); err != nil {
-		return fmt.Errorf("%s: %w", s.address, err)
+	value, err := request(ctx)
+	if err != nil {
+		return value, fmt.Errorf("%s: %w", s.address, err)
 	}
-	return nil
+	return value, nil
 }
 
-func (s *serverAPI) read(ctx context.Context, path string, out any) error {
-	return s.call(ctx, apiclient.Request{Method: http.MethodGet, Path: path}, out)
+// call is Call as a short request.
+func (s *serverAPI) call(ctx context.Context, r apiclient.Request, out any) error {
+	_, err := shortRequest(ctx, s, func(ctx context.Context) (any, error) { return nil, s.Call(ctx, r, out) })
+	return err
 }
 
 func (s *serverAPI) status(ctx context.Context) (*serverStatus, error) {
-	status := new(serverStatus)
-	return status, s.read(ctx, "/v1/agent/self", status)
+	self, err := shortRequest(ctx, s, s.Self)
+	return &serverStatus{self}, err
 }
 
-func (s *serverAPI) wanMembers(ctx context.Context) (members []apiclient.Member, err error) {
-	err = s.call(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/agent/members", Query: url.Values{"wan": {"1"}}}, &members)
-	return members, err
+func (s *serverAPI) wanMembers(ctx context.Context) ([]apiclient.Member, error) {
+	return shortRequest(ctx, s, s.WANMembers)
 }
 
 func (s *serverAPI) join(ctx context.Context, member string, query url.Values, timeout time.Duration) error {

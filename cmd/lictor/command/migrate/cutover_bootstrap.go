@@ -33,7 +33,7 @@ func formCluster(ctx context.Context, c *cutover, targets []*serverStatus) error
 		if !s.DebugConfig.ReadReplica {
 			voters++
 		}
-		if s.Stats.Consul.Leader == "" {
+		if s.Stats.Consul.LeaderAddress == "" {
 			leaderless = append(leaderless, i)
 		}
 	}

@@ -58,13 +58,13 @@ type runningServer struct {
 func probeOldServer(ctx context.Context, c *cutover, s *oldServer) (*serverStatus, error) {
 	status, err := s.api.status(ctx)
 	// A Lictor server on the same address cannot resolve tokens until its cluster has formed.
-	replaced := err == nil && status.isLictor() || c.inPlace && c.journal.StartRequested && apiclient.IsServerError(err)
+	replaced := err == nil && status.IsLictor() || c.inPlace && c.journal.StartRequested && apiclient.IsServerError(err)
 	switch {
 	case s.StopRequested && (isDown(err) || replaced):
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case status.isLictor() || status.Config.NodeID != s.ID:
+	case status.IsLictor() || status.Config.NodeID != s.ID:
 		return nil, permanentError{fmt.Errorf("%s is no longer Consul server %s", s.HTTP, s.Name)}
 	}
 	return status, nil

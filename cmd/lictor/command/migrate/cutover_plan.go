@@ -28,7 +28,7 @@ func planCutover(ctx context.Context, c *cutover) error {
 		switch {
 		case err != nil:
 			return fmt.Errorf("every Consul server must be reachable with a management token: %w", err)
-		case status.isLictor() || !status.Config.Server:
+		case status.IsLictor() || !status.Config.Server:
 			return fmt.Errorf("%s is not a Consul server", api.address)
 		case status.DebugConfig.LeaveOnTerm && len(c.from) > 1:
 			c.console.Warnf("Warning: %s has leave_on_terminate set. Stop it with SIGKILL, or the leader keeps its quorum.\n", status.Config.NodeName)
@@ -46,8 +46,8 @@ func planCutover(ctx context.Context, c *cutover) error {
 	if c.inPlace && len(bootstrapping) > 1 && !c.skipBootstrapCheck {
 		return fmt.Errorf("%s: %s. %s", severalBootstrap, cli.QuoteNames(bootstrapping), severalBootstrapRemedy)
 	}
-	var members []apiclient.Member
-	if err := c.from[0].read(ctx, "/v1/agent/members", &members); err != nil {
+	members, err := shortRequest(ctx, c.from[0], c.from[0].Members)
+	if err != nil {
 		return err
 	}
 	for _, m := range members {
@@ -79,7 +79,7 @@ func snapshotEachServer(ctx context.Context, c *cutover) error {
 	}
 	for _, api := range c.from {
 		status, err := api.status(ctx)
-		if err == nil && !status.isLictor() {
+		if err == nil && !status.IsLictor() {
 			err = downloadSnapshot(ctx, api.Client, url.Values{"stale": {""}}, func(archive io.Reader) error {
 				_, _ = io.Copy(io.Discard, archive) // the server has stored the snapshot, even if the transfer fails
 				return nil
@@ -118,13 +118,8 @@ func sharedSettingsOf(s *serverStatus) sharedSettings {
 
 // checkRaftPeers requires that -from names exactly the Raft peers. The fence must observe all of them.
 func checkRaftPeers(ctx context.Context, c *cutover) error {
-	var raft struct {
-		Servers []struct {
-			ID, Node string
-			Voter    bool
-		}
-	}
-	if err := c.from[0].read(ctx, "/v1/operator/raft/configuration", &raft); err != nil {
+	raft, err := shortRequest(ctx, c.from[0], c.from[0].RaftConfiguration)
+	if err != nil {
 		return err
 	}
 	voters := 0

@@ -5,8 +5,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
+
+	"lictor/internal/apiclient"
 )
 
 // warnOfSandbox warns of what the packaged unit may block in the configuration of the running Consul servers. Their API hides
@@ -17,11 +20,12 @@ func warnOfSandbox(ctx context.Context, c *cutover) error {
 	}
 	var s sandbox
 	for _, api := range c.from {
-		var self struct {
+		var self struct { // apiclient.Self has only the settings with known names
 			DebugConfig map[string]any
 			Stats       struct{ Runtime struct{ OS string } }
 		}
-		if api.read(ctx, "/v1/agent/self", &self) == nil && self.Stats.Runtime.OS == "linux" { // a later step reports an error
+		err := api.call(ctx, apiclient.Request{Method: http.MethodGet, Path: apiclient.SelfPath}, &self)
+		if err == nil && self.Stats.Runtime.OS == "linux" { // a later step reports an error
 			s.addDebugConfig(self.DebugConfig)
 		}
 	}

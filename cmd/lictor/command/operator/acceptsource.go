@@ -8,6 +8,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
+	"lictor/internal/replicator"
 )
 
 // NewAcceptSource implements "lictor operator accept-source".
@@ -21,9 +22,7 @@ func NewAcceptSource(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var accepted struct {
-			Sources []struct{ Role, Origin string }
-		}
+		var accepted replicator.Accepted
 		request := apiclient.Request{Method: http.MethodPost, Path: "/v1/operator/accept-source", Query: url.Values{"source": args}}
 		if err := cl.Call(ctx, request, &accepted); err != nil {
 			return cli.Failf("Error accepting the replication source: %w", err)

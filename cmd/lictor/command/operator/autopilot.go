@@ -17,23 +17,10 @@ import (
 	"lictor/cmd/lictor/cli"
 	"lictor/httpapi"
 	"lictor/internal/apiclient"
+	"lictor/raftstore/autopilot"
 )
 
 const autopilotPath = "/v1/operator/autopilot/configuration"
-
-// autopilotConfig is /v1/operator/autopilot/configuration.
-type autopilotConfig struct {
-	CleanupDeadServers      bool
-	LastContactThreshold    catalog.Duration
-	MaxTrailingLogs         uint64
-	MinQuorum               uint64
-	ServerStabilizationTime catalog.Duration
-	RedundancyZoneTag       string
-	DisableUpgradeMigration bool
-	UpgradeVersionTag       string
-	CreateIndex             uint64
-	ModifyIndex             uint64
-}
 
 // NewAutopilotGetConfig implements "lictor operator autopilot get-config".
 func NewAutopilotGetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
@@ -43,7 +30,7 @@ func NewAutopilotGetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var a autopilotConfig
+		var a autopilot.Config
 		if err := cl.Get(ctx, autopilotPath, nil, &a); err != nil {
 			return cli.Failf("Error querying Autopilot configuration: %w", err)
 		}
@@ -88,7 +75,7 @@ func NewAutopilotSetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var a autopilotConfig
+		var a autopilot.Config
 		if err := cl.Get(ctx, autopilotPath, nil, &a); err != nil {
 			return cli.Failf("Error querying Autopilot configuration: %w", err)
 		}
@@ -105,19 +92,19 @@ func NewAutopilotSetConfig(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-func (ch *autopilotChange) apply(a *autopilotConfig) {
+func (ch *autopilotChange) apply(a *autopilot.Config) {
 	a.CleanupDeadServers = ch.cleanup.Or(a.CleanupDeadServers)
 	a.DisableUpgradeMigration = ch.noMigration.Or(a.DisableUpgradeMigration)
 	a.LastContactThreshold = catalog.Duration(ch.contact.Or(time.Duration(a.LastContactThreshold)))
 	a.ServerStabilizationTime = catalog.Duration(ch.stabilization.Or(time.Duration(a.ServerStabilizationTime)))
 	a.MaxTrailingLogs = ch.trailing.Or(a.MaxTrailingLogs)
-	a.MinQuorum = ch.quorum.Or(a.MinQuorum)
+	a.MinQuorum = uint(ch.quorum.Or(uint64(a.MinQuorum)))
 	a.RedundancyZoneTag = ch.zone.Or(a.RedundancyZoneTag)
 	a.UpgradeVersionTag = ch.version.Or(a.UpgradeVersionTag)
 }
 
 // casAutopilot writes the configuration with check-and-set and reports whether it succeeded.
-func casAutopilot(ctx context.Context, cl *apiclient.Client, a autopilotConfig) (done bool, err error) {
+func casAutopilot(ctx context.Context, cl *apiclient.Client, a autopilot.Config) (done bool, err error) {
 	body, err := json.Marshal(a)
 	if err != nil {
 		return false, err

@@ -4,28 +4,10 @@ import (
 	"context"
 	"flag"
 	"strconv"
-	"time"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/kv/replication"
 )
-
-// replicatedPrefix is the status of one rule, from /v1/operator/kv-replication.
-type replicatedPrefix struct {
-	Datacenter, Source, Destination string
-	Exclude                         []string
-	State, Cursor                   string
-	SourceIndex, Index              uint64
-	Synced                          *time.Time
-	Behind                          string
-	Written, Deleted                uint64
-	Batches, Failures               uint64
-	LastError                       string
-	LastFailure                     *time.Time
-	Upstream                        []struct{ Datacenter, Prefix string }
-}
-
-// stateFailing is the state of a rule that cannot replicate.
-const stateFailing = "failing"
 
 // NewKVReplication implements "lictor operator kv-replication".
 func NewKVReplication(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
@@ -35,13 +17,13 @@ func NewKVReplication(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var status struct{ Rules []replicatedPrefix }
+		var status replication.Statuses
 		if err := cl.Get(ctx, "/v1/operator/kv-replication", nil, &status); err != nil {
 			return cli.Failf("Error querying KV replication status: %w", err)
 		}
 		err = r.Print(status.Rules, func() { printReplication(c, status.Rules) })
 		for _, rule := range status.Rules {
-			if rule.State == stateFailing && err == nil {
+			if rule.State == replication.Failing && err == nil {
 				err = cli.Failf("Replication is failing for at least one prefix.")
 			}
 		}
@@ -49,7 +31,7 @@ func NewKVReplication(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-func printReplication(c *cli.Console, prefixes []replicatedPrefix) {
+func printReplication(c *cli.Console, prefixes []replication.Status) {
 	if len(prefixes) == 0 {
 		c.Printf("No KV replication is configured.\n")
 		return
@@ -65,7 +47,7 @@ func printReplication(c *cli.Console, prefixes []replicatedPrefix) {
 	}
 	c.Columns(table)
 	for _, r := range prefixes {
-		if r.State == stateFailing {
+		if r.State == replication.Failing {
 			c.PrintTextf("\n%s %q: %s\n", r.Datacenter, r.Source, r.LastError)
 		}
 	}

@@ -13,14 +13,6 @@ import (
 	"lictor/internal/apiclient"
 )
 
-// raftServer is a peer in /v1/operator/raft/configuration.
-type raftServer struct {
-	ID, Node, Address string
-	Leader, Voter     bool
-	ProtocolVersion   string
-	LastIndex         uint64
-}
-
 // NewRaftListPeers implements "lictor operator raft list-peers".
 func NewRaftListPeers(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	report := c.ReportFlags(fs)
@@ -29,15 +21,15 @@ func NewRaftListPeers(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var raft cli.Verbatim[struct{ Servers []raftServer }]
-		if err := cl.Get(ctx, "/v1/operator/raft/configuration", nil, &raft); err != nil {
+		var raft cli.Verbatim[apiclient.RaftConfiguration]
+		if err := cl.Get(ctx, apiclient.RaftConfigurationPath, nil, &raft); err != nil {
 			return cli.Failf("Error getting peers: Failed to retrieve raft configuration: %w", err)
 		}
 		return report.Print(raft, func() { c.Columns(peerTable(raft.Value.Servers)) })
 	}
 }
 
-func peerTable(servers []raftServer) [][]string {
+func peerTable(servers []apiclient.RaftServer) [][]string {
 	var last uint64
 	for _, s := range servers {
 		if s.Leader {

@@ -7,20 +7,9 @@ import (
 	"strconv"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/health/external"
 	"lictor/internal/apiclient"
 )
-
-// serverChecks is the response of /v1/operator/server-checks.
-type serverChecks struct {
-	Servers []struct {
-		Name   string
-		Checks int
-	}
-	Checks, Heartbeats int
-	ConsulESM          bool
-	Unassigned         int
-	Warnings           []string
-}
 
 // NewServerChecks implements "lictor operator server-checks".
 func NewServerChecks(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
@@ -30,7 +19,7 @@ func NewServerChecks(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		var status serverChecks
+		var status external.Status
 		if err := cl.Call(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/operator/server-checks"}, &status); err != nil {
 			return cli.Failf("Error reading the server checks: %w", err)
 		}
@@ -38,7 +27,7 @@ func NewServerChecks(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	}
 }
 
-func printServerChecks(c *cli.Console, status *serverChecks) {
+func printServerChecks(c *cli.Console, status *external.Status) {
 	if len(status.Servers) > 0 {
 		table := [][]string{{"Server", "Checks"}}
 		for _, s := range status.Servers {

@@ -11,27 +11,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
-)
-
-// verifyReport is the response of /v1/operator/verify.
-type verifyReport struct {
-	Status  string
-	Index   uint64
-	Time    *time.Time
-	Servers []struct {
-		ID, Name            string
-		Voter               bool
-		Build, Status, Hash string
-		Tables              []string `json:",omitempty"`
-		Stopped             bool
-		Detail              string `json:",omitempty"`
-	}
-}
-
-// Statuses of a server and of a report.
-const (
-	statusDifferent   = "different"
-	statusNotCompared = "not-compared"
+	"lictor/raftstore/verify"
 )
 
 // NewVerify implements "lictor operator verify".
@@ -47,7 +27,7 @@ func NewVerify(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if *last {
 			request.Method = http.MethodGet
 		}
-		var report verifyReport
+		var report verify.Report
 		if err := cl.Call(ctx, request, &report); err != nil {
 			return cli.Failf("Error verifying replicas: %w", err)
 		}
@@ -55,16 +35,16 @@ func NewVerify(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return err
 		}
 		switch {
-		case report.Status == statusDifferent:
+		case report.Status == verify.Different:
 			return cli.Failf("The servers' states differ. See \"Replica verification\" in docs/operations/runbook.md.")
-		case report.Status == statusNotCompared && len(report.Servers) != 1:
+		case report.Status == verify.NotCompared && len(report.Servers) != 1:
 			return &cli.ExitError{Code: cli.ExitNoMatch, Err: errors.New("no two servers were compared")}
 		}
 		return nil
 	}
 }
 
-func printVerifyReport(c *cli.Console, report *verifyReport) {
+func printVerifyReport(c *cli.Console, report *verify.Report) {
 	if report.Time == nil {
 		c.Printf("No verification has run since the leader started.\n")
 		return
@@ -86,7 +66,7 @@ func printVerifyReport(c *cli.Console, report *verifyReport) {
 		switch {
 		case s.Stopped:
 			c.PrintTextf("%s was told to stop. Its next start resyncs it from the leader.\n", s.Name)
-		case s.Status == statusDifferent:
+		case s.Status == verify.Different:
 			c.PrintTextf("%s keeps running: %s.\n", s.Name, s.Detail)
 		case s.Detail != "":
 			c.PrintTextf("%s was not compared: %s.\n", s.Name, s.Detail)

@@ -103,15 +103,12 @@ func NewSave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 
 // extendName inserts agent attributes before the file extension. A datacenter that is not empty replaces the agent's.
 func extendName(ctx context.Context, cl *apiclient.Client, datacenter, name string, parts []string) (string, error) {
-	var self struct {
-		Config struct{ NodeName, Datacenter, Version string }
-		Stats  map[string]map[string]string
-	}
-	if err := cl.Get(ctx, "/v1/agent/self", nil, &self); err != nil {
+	self, err := cl.Self(ctx)
+	if err != nil {
 		return "", cli.Failf("Error querying agent: %w", err)
 	}
 	role := "follower"
-	if self.Stats["consul"]["leader"] == "true" {
+	if self.Stats.Consul.Leader == "true" {
 		role = "leader"
 	}
 	values := map[string]string{"version": self.Config.Version, "dc": cmp.Or(datacenter, self.Config.Datacenter), "status": role,

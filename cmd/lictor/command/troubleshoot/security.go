@@ -7,14 +7,9 @@ import (
 	"slices"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/httpapi"
 	"lictor/internal/apiclient"
 )
-
-// securityFinding is an insecure setting, from /v1/agent/security.
-type securityFinding struct {
-	Key, Text, Close string
-	Warning          bool `json:",omitempty"` // secure, but it breaks a feature
-}
 
 // NewCheckSecurity implements "lictor check-security".
 func NewCheckSecurity(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
@@ -33,7 +28,7 @@ func NewCheckSecurity(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 				c.Warnf("Warning: %s: %s\n    fix: %s\n", f.Key, f.Text, f.Close)
 			}
 		}
-		all = slices.DeleteFunc(all, func(f securityFinding) bool { return f.Warning })
+		all = slices.DeleteFunc(all, func(f httpapi.SecurityFinding) bool { return f.Warning })
 		if err := r.Print(all, func() { printFindings(c, all) }); err != nil {
 			return err
 		}
@@ -45,12 +40,12 @@ func NewCheckSecurity(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 }
 
 // securityFindings returns the agent's findings, including warnings.
-func securityFindings(ctx context.Context, cl *apiclient.Client) (all []securityFinding, err error) {
+func securityFindings(ctx context.Context, cl *apiclient.Client) (all []httpapi.SecurityFinding, err error) {
 	err = cl.Get(ctx, "/v1/agent/security", url.Values{"warnings": {""}}, &all)
 	return all, err
 }
 
-func printFindings(c *cli.Console, all []securityFinding) {
+func printFindings(c *cli.Console, all []httpapi.SecurityFinding) {
 	for _, o := range all {
 		c.Printf("%s: %s\n    fix: %s\n", o.Key, o.Text, o.Close)
 	}

@@ -31,8 +31,8 @@ type diagnosis struct {
 	deferred        []string          // errors that findings may include, and that otherwise get a note at the end
 	findings        []string
 	addressReported bool
-	agent           agentSelf  // zero until it was read
-	onlyUpstream    peerTarget // the upstream that troubleshoot service follows, or zero for all
+	agent           apiclient.Self // zero until it was read
+	onlyUpstream    peerTarget     // the upstream that troubleshoot service follows, or zero for all
 }
 
 // A step is one result of a diagnosis, as in the JSON output.
@@ -95,42 +95,11 @@ func (d *diagnosis) result() error {
 	return nil
 }
 
-// agentSelf holds the fields of /v1/agent/self that a diagnosis uses.
-type agentSelf struct {
-	Config      struct{ NodeName, Datacenter string }
-	Member      struct{ Addr string }
-	DebugConfig struct {
-		ServerMode      bool
-		ACLsEnabled     bool
-		BootstrapExpect int
-		DNSAddrs        []string
-		DNSDomain       string
-		DNSOnlyPassing  bool
-		GRPCPort        int // negative if disabled
-		GRPCTLSPort     int
-	}
-	Stats struct {
-		Agent struct {
-			SyncFailures string `json:"sync_failures"`
-			SyncError    string `json:"sync_error"`
-			AddressError string `json:"address_error"`
-		}
-		Consul struct {
-			NoLeader      string `json:"no_leader"`
-			Server        string
-			Stalled       string
-			VoterErrors   string `json:"voter_errors"`
-			QuorumRunning string `json:"quorum_running"`
-		}
-	}
-}
-
 // logAdvice is for an agent that accepts no token, because it has not joined.
 const logAdvice = "Without a recovery token, read the agent's log, for example with journalctl -u lictor: the cause is in or below a line with problem=."
 
-func (d *diagnosis) self(ctx context.Context) (agentSelf, error) {
-	var self agentSelf
-	err := d.client.Get(ctx, "/v1/agent/self", nil, &self)
+func (d *diagnosis) self(ctx context.Context) (apiclient.Self, error) {
+	self, err := d.client.Self(ctx)
 	var status *apiclient.Status
 	switch {
 	case errors.As(err, &status) && status.Code == http.StatusInternalServerError:
@@ -166,12 +135,12 @@ func (d *diagnosis) missingGRPC(node string) string {
 }
 
 // checks returns the agent's checks by ID, which are more current than the catalog's. It is empty for a remote datacenter.
-func (d *diagnosis) checks(ctx context.Context) (map[string]healthCheck, error) {
-	agentChecks := map[string]healthCheck{}
+func (d *diagnosis) checks(ctx context.Context) (map[string]apiclient.Check, error) {
 	if d.datacenter != "" {
-		return agentChecks, nil
+		return nil, nil
 	}
-	if err := d.client.Get(ctx, "/v1/agent/checks", nil, &agentChecks); err != nil {
+	agentChecks, err := d.client.AgentChecks(ctx)
+	if err != nil {
 		return nil, cli.Failf("Error querying the agent's checks: %w", err)
 	}
 	return agentChecks, nil

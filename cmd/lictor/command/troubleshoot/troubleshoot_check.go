@@ -12,16 +12,10 @@ import (
 
 	"lictor/catalog/clusterreg"
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
 )
 
-// healthCheck is a health check from the catalog or the agent.
-type healthCheck struct {
-	Node, CheckID, Name, Status, Output, Notes, ServiceID, ServiceName, Type string
-
-	nodeAddress string // empty if unknown
-}
-
-func (s healthCheck) title() string {
+func checkTitle(s apiclient.Check) string {
 	text := fmt.Sprintf("check %s of node %s", s.CheckID, s.Node)
 	if s.ServiceName != "" {
 		text += " for service " + s.ServiceName
@@ -39,12 +33,12 @@ func (d *diagnosis) check(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	var all []healthCheck
+	var all []apiclient.Check
 	if err := d.client.Get(ctx, "/v1/health/state/any", nil, &all); err != nil {
 		d.catalogFailed(ctx, err)
 	}
 	candidates := map[string]bool{}
-	var matching []healthCheck
+	var matching []apiclient.Check
 	if c, ok := agentChecks[id]; ok {
 		matching = append(matching, c)
 	}
@@ -57,7 +51,8 @@ func (d *diagnosis) check(ctx context.Context, id string) error {
 			matching = append(matching, c)
 		}
 		if o, ok := agentChecks[id]; ok && c.CheckID == id && c.Node == self.Config.NodeName && o.Status != c.Status {
-			d.report(finding{fmt.Sprintf("the agent reports %s for %s, but the catalog reports %s", o.Status, o.title(), c.Status), "If this persists, check the agent log for anti-entropy errors: lictor monitor"})
+			d.report(finding{fmt.Sprintf("the agent reports %s for %s, but the catalog reports %s", o.Status, checkTitle(o), c.Status),
+				"If this persists, check the agent log for anti-entropy errors: lictor monitor"})
 		}
 	}
 	if _, local := agentChecks[id]; local {
@@ -71,22 +66,22 @@ func (d *diagnosis) check(ctx context.Context, id string) error {
 		d.report(finding{fmt.Sprintf("no check has the ID %q", id), do})
 	}
 	for _, c := range matching {
-		d.reportCheck(self, c)
+		d.reportCheck(self, c, "")
 	}
 	d.disputedID(agentChecks, agentChecks[id].Node, agentChecks[id].ServiceID)
 	return nil
 }
 
 // disputedID notes a cluster registration whose ID was refused to an instance at another address.
-func (d *diagnosis) disputedID(agentChecks map[string]healthCheck, node, serviceID string) {
+func (d *diagnosis) disputedID(agentChecks map[string]apiclient.Check, node, serviceID string) {
 	if c, ok := agentChecks[clusterreg.DisputedPrefix+serviceID]; ok && c.Node == node {
 		d.note("%s. The refused instance's heartbeats may keep a dead address passing: give each instance its own ID", c.Output)
 	}
 }
 
-func (d *diagnosis) reportCheck(self agentSelf, c healthCheck) {
+func (d *diagnosis) reportCheck(self apiclient.Self, c apiclient.Check, nodeAddress string) {
 	if c.Status == "passing" {
-		d.ok("%s is passing", c.title())
+		d.ok("%s is passing", checkTitle(c))
 		return
 	}
 	fix := advice(c)
@@ -97,10 +92,10 @@ func (d *diagnosis) reportCheck(self agentSelf, c healthCheck) {
 	case c.CheckID != "serfHealth":
 	case c.Node == self.Config.NodeName && d.datacenter == "":
 		fix += "\nThat is this agent, so it is running. It advertises " + self.Member.Addr + setAddress
-	case c.nodeAddress != "":
-		fix += "\nIt advertises " + cli.Printable(c.nodeAddress) + setAddress
+	case nodeAddress != "":
+		fix += "\nIt advertises " + cli.Printable(nodeAddress) + setAddress
 	}
-	d.report(finding{fmt.Sprintf("%s is %s: %s", c.title(), c.Status, firstLine(cmp.Or(c.Output, c.Notes))), fix})
+	d.report(finding{fmt.Sprintf("%s is %s: %s", checkTitle(c), c.Status, firstLine(cmp.Or(c.Output, c.Notes))), fix})
 }
 
 // adviceByOutput pairs fragments of check output with advice. The first match wins.
@@ -122,7 +117,7 @@ func adviceByOutput() [][2]string {
 }
 
 // advice returns advice for a failing check.
-func advice(c healthCheck) string {
+func advice(c apiclient.Check) string {
 	switch {
 	case c.CheckID == "serfHealth":
 		return "Other agents cannot reach that node. Check that its agent is running and its gossip port (default 8301) is open for TCP and UDP."

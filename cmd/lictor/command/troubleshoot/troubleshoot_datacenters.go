@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 
 	"lictor/internal/apiclient"
@@ -15,8 +14,11 @@ const wanAdvice = "If this host cannot reach their addresses, set advertise_addr
 
 // remoteServers returns the WAN members of the other datacenters, by datacenter. Only a server knows them.
 func (d *diagnosis) remoteServers(ctx context.Context) map[string][]apiclient.Member {
-	var members []apiclient.Member
-	if !d.agent.DebugConfig.ServerMode || d.client.Get(ctx, "/v1/agent/members", url.Values{"wan": {"1"}}, &members) != nil {
+	if !d.agent.DebugConfig.ServerMode {
+		return nil
+	}
+	members, err := d.client.WANMembers(ctx)
+	if err != nil {
 		return nil
 	}
 	servers := map[string][]apiclient.Member{}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"lictor/internal/apiclient"
 )
 
 const (
@@ -20,7 +22,7 @@ const (
 var dnsLabel = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
 
 // dns resolves the service through the agent's DNS server. served has the healthy instances.
-func (d *diagnosis) dns(ctx context.Context, self agentSelf, service string, served []serviceInstance) {
+func (d *diagnosis) dns(ctx context.Context, self apiclient.Self, service string, served []apiclient.ServiceEntry) {
 	if !dnsLabel.MatchString(service) {
 		d.report(finding{fmt.Sprintf("%q is not a valid DNS label", service), "Use at most 63 letters, digits and hyphens. Some resolvers reject other names."})
 	}
@@ -86,10 +88,10 @@ func resolverHint(ctx context.Context, lookup func(context.Context, string) ([]s
 }
 
 // noteTaggedAddresses names the instances for which DNS has answered with a tagged address in place of their own.
-func (d *diagnosis) noteTaggedAddresses(served []serviceInstance, answers []string) {
+func (d *diagnosis) noteTaggedAddresses(served []apiclient.ServiceEntry, answers []string) {
 	var lines []string
 	for _, i := range served {
-		own := net.ParseIP(i.address())
+		own := net.ParseIP(i.Address())
 		for _, tag := range []string{"lan_ipv4", "lan_ipv6"} {
 			tagged, owner := net.ParseIP(i.Service.TaggedAddresses[tag].Address), "its"
 			if tagged == nil && i.Service.Address == "" {
@@ -98,7 +100,7 @@ func (d *diagnosis) noteTaggedAddresses(served []serviceInstance, answers []stri
 			otherFamily := own != nil && (own.To4() == nil) != (tagged.To4() == nil) // DNS has both
 			if tagged != nil && !otherFamily && !tagged.Equal(own) && slices.Contains(answers, tagged.String()) {
 				lines = append(lines, fmt.Sprintf("DNS answers for instance %s on node %s with %s tagged address %s, which is %s, instead of %s. "+
-					"If that was copied from another registration, remove or correct it", i.Service.ID, i.Node.Node, owner, tag, tagged, i.address()))
+					"If that was copied from another registration, remove or correct it", i.Service.ID, i.Node.Node, owner, tag, tagged, i.Address()))
 			}
 		}
 	}
@@ -106,7 +108,7 @@ func (d *diagnosis) noteTaggedAddresses(served []serviceInstance, answers []stri
 }
 
 // missingRecordCause explains why DNS has no address for a service with healthy instances.
-func (d *diagnosis) missingRecordCause(ctx context.Context, self agentSelf, q dnsQuery) finding {
+func (d *diagnosis) missingRecordCause(ctx context.Context, self apiclient.Self, q dnsQuery) finding {
 	host, port, _ := net.SplitHostPort(q.server)
 	dig := "To see the SRV records: dig @" + host + " -p " + port + " " + q.name + " SRV"
 	if q.hasSRV(ctx) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
 )
 
 func TestResolverHint(t *testing.T) {
@@ -60,13 +61,13 @@ func TestTaggedAddressIsNoted(t *testing.T) {
 		service("10.0.0.1", "lan_ipv6", "fd00::1"):        "", // dual stack
 		service("10.0.0.2", "lan_ipv4", "10.0.0.9"):       "", // not in the answer
 	} {
-		var i serviceInstance
+		var i apiclient.ServiceEntry
 		if err := json.Unmarshal([]byte(instance), &i); err != nil {
 			t.Fatal(err)
 		}
 		var out strings.Builder
 		d := &diagnosis{console: &cli.Console{Out: &out, Err: &out}}
-		d.noteTaggedAddresses([]serviceInstance{i}, []string{"10.0.0.1", "fd00::1"})
+		d.noteTaggedAddresses([]apiclient.ServiceEntry{i}, []string{"10.0.0.1", "fd00::1"})
 		if got := out.String(); !strings.Contains(got, want) || (got == "") != (want == "") || d.result() != nil {
 			t.Errorf("%s: want %q, got %q", instance, want, got)
 		}

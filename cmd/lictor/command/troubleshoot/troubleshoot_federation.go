@@ -15,6 +15,7 @@ import (
 
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
+	aclstore "lictor/internal/acl/store"
 	"lictor/internal/apiclient"
 	"lictor/internal/federationstate"
 	"lictor/internal/wanroute"
@@ -96,7 +97,7 @@ func (d *diagnosis) probeDatacenters(ctx context.Context, s wanroute.Status) map
 	var all sync.WaitGroup
 	for i, dc := range s.Datacenters {
 		all.Go(func() {
-			errs[i] = d.client.Get(ctx, "/v1/status/leader", url.Values{"dc": {dc.Datacenter}, "stale": {""}}, new(string))
+			_, errs[i] = d.queryLeader(ctx, dc.Datacenter)
 		})
 	}
 	all.Wait()
@@ -188,10 +189,7 @@ func routeFindings(dc wanroute.DatacenterStatus) (findings []finding) {
 // A federationState is an element of /v1/internal/federation-states.
 type federationState struct {
 	Datacenter   string
-	MeshGateways []struct {
-		Service struct{ Meta map[string]string }
-		Checks  []healthCheck
-	}
+	MeshGateways []apiclient.ServiceEntry
 }
 
 // ownState returns a datacenter's state as the datacenter named by from has stored it, or nil if that has none.
@@ -206,11 +204,7 @@ func (d *diagnosis) ownState(ctx context.Context, datacenter, from string) (*fed
 
 // replicationToken checks what a secondary datacenter does with its replication token. It returns false after a finding.
 func (d *diagnosis) replicationToken(ctx context.Context, s wanroute.Status) bool {
-	var r struct {
-		Enabled                bool
-		LastSuccess, LastError time.Time
-		LastErrorMessage       string
-	}
+	var r aclstore.Replication
 	err := d.client.Get(ctx, "/v1/acl/replication", nil, &r)
 	switch {
 	case err != nil:
@@ -248,7 +242,7 @@ func (d *diagnosis) localGateways(ctx context.Context, s wanroute.Status) {
 		return
 	}
 	for _, g := range state.MeshGateways {
-		critical := slices.ContainsFunc(g.Checks, func(c healthCheck) bool { return c.Status == "critical" })
+		critical := slices.ContainsFunc(g.Checks, func(c apiclient.Check) bool { return c.Status == "critical" })
 		if g.Service.Meta[federationstate.ExposeMeta] == "1" && !critical {
 			d.ok("a healthy local gateway exposes the servers")
 			return

@@ -49,13 +49,7 @@ func (c *callerIntentions) match(ctx context.Context, service string) configentr
 // agentDeniesWithoutACLs reports whether the agent has a default policy that only its Envoys apply. It is false if the token cannot tell.
 func (c *callerIntentions) agentDeniesWithoutACLs(ctx context.Context) bool {
 	if c.agentDenies == nil {
-		var self struct {
-			DebugConfig struct {
-				ACLsEnabled                              bool
-				ACLDefaultPolicy, DefaultIntentionPolicy string
-			}
-		}
-		err := c.client.Get(ctx, "/v1/agent/self", nil, &self)
+		self, err := c.client.Self(ctx)
 		config := self.DebugConfig
 		c.agentDenies = new(err == nil && !config.ACLsEnabled && config.ACLDefaultPolicy == "deny" && config.DefaultIntentionPolicy == "")
 	}
@@ -71,8 +65,7 @@ func (c *callerIntentions) decide(ctx context.Context, service, datacenter strin
 		v.condition = fmt.Sprintf("the intention %s depends on the request, and a request that it denies gets 403. %s", name, read)
 		return v, nil
 	}
-	var check struct{ Allowed bool }
-	err = c.client.Get(ctx, "/v1/connect/intentions/check", url.Values{"source": {c.caller}, "destination": {service}, "dc": {datacenter}}, &check)
+	check, err := c.client.CheckIntention(ctx, url.Values{"source": {c.caller}, "destination": {service}, "dc": {datacenter}})
 	allow := "To allow the calls: lictor intention create -replace " + cli.ShellArgs(c.caller, service)
 	switch {
 	case err != nil:

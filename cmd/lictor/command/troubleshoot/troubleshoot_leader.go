@@ -55,8 +55,8 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 		}
 	}
 	d.noteProblems(ctx, append(d.deferred, d.findings...)...)
-	var members []apiclient.Member
-	if err := d.client.Get(ctx, "/v1/agent/members", nil, &members); err != nil {
+	members, err := d.client.Members(ctx)
+	if err != nil {
 		d.report(finding{fmt.Sprintf("no leader, and the members cannot be listed: %s", err), "Query a server: lictor troubleshoot leader -http-addr=ADDRESS"})
 		return nil
 	}
@@ -82,8 +82,7 @@ func (d *diagnosis) queryLeader(ctx context.Context, datacenter string) (leader 
 	if datacenter != "" {
 		query.Set("dc", datacenter)
 	}
-	err = d.client.Get(ctx, "/v1/status/leader", query, &leader)
-	return leader, err
+	return d.client.Leader(ctx, query)
 }
 
 // failedToReachServers reports whether a request failed without a server's response. Consul tells that only by its text.
@@ -108,7 +107,7 @@ const leaderProbeTimeout = 15 * time.Second
 
 // probeLeader verifies the last known leader with a consistent read, which needs a leader and a quorum. It prints the
 // outcome and reports whether the read succeeded.
-func (d *diagnosis) probeLeader(ctx context.Context, self agentSelf, leader string) bool {
+func (d *diagnosis) probeLeader(ctx context.Context, self apiclient.Self, leader string) bool {
 	probeCtx, cancel := context.WithTimeout(ctx, leaderProbeTimeout)
 	defer cancel()
 	var node json.RawMessage // ACLs filter this result rather than deny it
@@ -128,9 +127,8 @@ func (d *diagnosis) probeLeader(ctx context.Context, self agentSelf, leader stri
 }
 
 // remoteLeader diagnoses a remote datacenter, using only its servers' responses.
-func (d *diagnosis) remoteLeader(ctx context.Context, self agentSelf) {
-	var leader string
-	err := d.client.Get(ctx, "/v1/status/leader", nil, &leader)
+func (d *diagnosis) remoteLeader(ctx context.Context, self apiclient.Self) {
+	leader, err := d.client.Leader(ctx, nil)
 	if err != nil {
 		d.noteProblems(ctx, d.findings...)
 	}
@@ -164,7 +162,7 @@ func serversOf(members []apiclient.Member) []apiclient.Member {
 const enrolledJoinAdvice = "With enrollment, start the servers or, if they have moved, run on this host: sudo lictor cluster join ADDRESS"
 
 // noServers reports unknown, failed or unbootstrapped servers, and returns whether it found a problem.
-func (d *diagnosis) noServers(self agentSelf, servers []apiclient.Member) bool {
+func (d *diagnosis) noServers(self apiclient.Self, servers []apiclient.Member) bool {
 	alive, expect := 0, self.DebugConfig.BootstrapExpect
 	var address string // of a live server
 	for _, m := range servers {
@@ -176,7 +174,7 @@ func (d *diagnosis) noServers(self agentSelf, servers []apiclient.Member) bool {
 		}
 	}
 	// Only a server knows whether the cluster has bootstrapped. A client agent assumes so once enough servers have joined.
-	bootstrapped := strings.HasPrefix(self.Stats.Consul.NoLeader, "voters:") || !self.DebugConfig.ServerMode && len(servers) >= expect
+	bootstrapped := strings.HasPrefix(self.Stats.VoterStatus(), "voters:") || !self.DebugConfig.ServerMode && len(servers) >= expect
 	joinFailure := "" // replaces the guesses
 	if p, ok := d.problem(problem.JoinFailed); ok {
 		joinFailure = d.cause(p)
@@ -208,8 +206,8 @@ func (d *diagnosis) noServers(self agentSelf, servers []apiclient.Member) bool {
 }
 
 // noQuorum reports unreachable voters.
-func (d *diagnosis) noQuorum(self agentSelf, servers []apiclient.Member) {
-	if text := self.Stats.Consul.NoLeader; text != "" {
+func (d *diagnosis) noQuorum(self apiclient.Self, servers []apiclient.Member) {
+	if text := self.Stats.VoterStatus(); text != "" {
 		fix := "A quorum needs more than half of the voters. Start the unreachable servers, or restore access to their RPC port (default 8300).\n" +
 			"If they are permanently lost, stop the remaining servers and see lictor operator raft recover -help"
 		switch p, known := d.problem(problem.JoinFailed, problem.BootstrapFailed, problem.BootstrapWaiting); {
@@ -251,24 +249,7 @@ func formatMembers(members []apiclient.Member) string {
 
 // autopilot reports unhealthy servers in a cluster that has a leader.
 func (d *diagnosis) autopilot(ctx context.Context) {
-	var health struct {
-		Healthy          bool
-		FailureTolerance int
-		Servers          []struct {
-			ID, Name, Address, SerfStatus, LastContact string
-			LastIndex                                  uint64
-			Healthy, Voter                             bool
-		}
-	}
-	res, err := d.client.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: "/v1/operator/autopilot/health"})
-	var status *apiclient.Status
-	switch {
-	case err == nil:
-		defer res.Body.Close()
-		err = json.NewDecoder(res.Body).Decode(&health)
-	case errors.As(err, &status) && status.Code == http.StatusTooManyRequests: // unhealthy, with the same body
-		err = json.Unmarshal([]byte(status.Text), &health)
-	}
+	health, err := d.client.AutopilotHealth(ctx)
 	if err != nil {
 		d.report(finding{fmt.Sprintf("cannot read the health of the servers: %s", err),
 			"With ACLs, the token needs operator:read. Otherwise the leader may just have failed: run this command again."})

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"lictor/internal/apiclient"
 	"lictor/internal/foundation/problem"
 )
 
@@ -49,7 +50,7 @@ func TestRemovedInstanceHasItsReason(t *testing.T) {
 		"never":     {"", []string{"services register -name=shop", "!deregistered"}},
 	} {
 		d, out := fixedAgent(t, http.StatusNotFound, map[string]string{"/v1/catalog/services": "{}", "/v1/health/history": "[" + c.history + "]"})
-		if err := d.unregistered(t.Context(), agentSelf{}, "shop"); err != nil {
+		if err := d.unregistered(t.Context(), apiclient.Self{}, "shop"); err != nil {
 			t.Fatal(err)
 		}
 		expectTexts(t, name, out.String(), c.want...)
@@ -58,14 +59,14 @@ func TestRemovedInstanceHasItsReason(t *testing.T) {
 
 func TestIDsStayTextInFindingsAndAdvice(t *testing.T) {
 	const id = "a'$(b)\x1b\nforged"
-	for _, c := range []healthCheck{
+	for _, c := range []apiclient.Check{
 		{CheckID: "_service_maintenance:" + id, ServiceID: id},
 		{CheckID: id, Type: "ttl"},
 		{CheckID: id},
 		{CheckID: id, Output: "unusual"},
 	} {
 		d, out := fixedAgent(t, http.StatusNotFound, nil)
-		d.reportCheck(agentSelf{}, c)
+		d.reportCheck(apiclient.Self{}, c, "")
 		_, fix, _ := strings.Cut(out.String(), "\n")
 		expectTexts(t, c.CheckID, out.String(), "!\x1b", "!\nforged", "!  forged")
 		expectTexts(t, c.CheckID, fix, "!=a'", "! a'", "!/a'", `!"a'$`)

@@ -8,22 +8,17 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
 )
 
 // explainLoopback tells a user at a terminal of instances that only their own host can reach. That may be intended, so it is no finding.
-func (d *diagnosis) explainLoopback(ctx context.Context, name string, instances []serviceInstance) {
-	local := slices.DeleteFunc(slices.Clone(instances), func(i serviceInstance) bool { return !isLoopback(i.address()) || isLoopback(i.Node.Address) })
+func (d *diagnosis) explainLoopback(ctx context.Context, name string, instances []apiclient.ServiceEntry) {
+	local := slices.DeleteFunc(slices.Clone(instances), func(i apiclient.ServiceEntry) bool { return !isLoopback(i.Address()) || isLoopback(i.Node.Address) })
 	if len(local) == 0 {
 		return
 	}
-	var proxies []struct {
-		Node    struct{ Node string }
-		Service struct {
-			Kind  string
-			Proxy struct{ DestinationServiceID string }
-		}
-	}
-	if d.client.Get(ctx, "/v1/health/connect/"+name, nil, &proxies) != nil {
+	proxies, _, err := d.client.ConnectHealth(ctx, name, nil)
+	if err != nil {
 		return // The advice would be wrong for an instance behind a sidecar.
 	}
 	type destination struct{ node, id string } // A sidecar need not name an ID.

@@ -27,33 +27,6 @@ const (
 	meshTimeout = time.Minute
 )
 
-type gatewayMode struct{ Mode string }
-
-// A meshInstance is an entry of /v1/health/connect: a sidecar, a gateway or a native application.
-type meshInstance struct {
-	Node    catalog.Node
-	Checks  []healthCheck
-	Service struct {
-		ID, Kind, Address string
-		Port              int
-		TaggedAddresses   map[string]struct {
-			Address string
-			Port    int
-		}
-		Meta  map[string]string
-		Proxy struct {
-			Mode        string
-			MeshGateway gatewayMode
-			Upstreams   []struct {
-				DestinationType, DestinationName, DestinationPeer, Datacenter string
-				CentrallyConfigured                                           bool
-				MeshGateway                                                   gatewayMode
-				Config                                                        struct{ Protocol any }
-			}
-		}
-	}
-}
-
 // A meshCall is an upstream, as one or more sidecars call it.
 type meshCall struct {
 	chainKey
@@ -79,7 +52,7 @@ type meshChain struct {
 
 type chainTarget struct {
 	Service, ServiceSubset, Datacenter, Peer string
-	MeshGateway                              gatewayMode
+	MeshGateway                              apiclient.MeshGateway
 	Subset                                   struct {
 		Filter      string
 		OnlyPassing bool
@@ -158,20 +131,9 @@ func addLine(lines *[]string, format string, args ...any) {
 	}
 }
 
-// meshInstances also reports whether ACLs removed instances. Agents report that only for a request with a token.
-func (d *diagnosis) meshInstances(ctx context.Context, path string, query url.Values) (all []meshInstance, hidden bool, err error) {
-	res, err := d.client.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: path, Query: query})
-	if err != nil {
-		return nil, false, err
-	}
-	defer res.Body.Close()
-	err = json.NewDecoder(res.Body).Decode(&all)
-	return all, apiclient.Filtered(res, nil), err
-}
-
 // sidecars returns the caller's sidecars, and reports those that are down.
-func (s *meshSearch) sidecars(ctx context.Context) ([]meshInstance, error) {
-	all, hidden, err := s.meshInstances(ctx, "/v1/health/connect/"+s.caller, url.Values{"merge-central-config": {""}})
+func (s *meshSearch) sidecars(ctx context.Context) ([]apiclient.ServiceEntry, error) {
+	all, hidden, err := s.client.ConnectHealth(ctx, s.caller, url.Values{"merge-central-config": {""}})
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +151,7 @@ func (s *meshSearch) sidecars(ctx context.Context) ([]meshInstance, error) {
 }
 
 // calls lists the distinct upstreams of the sidecars, with those that look faulty first.
-func (s *meshSearch) calls(ctx context.Context, sidecars []meshInstance) []meshCall {
+func (s *meshSearch) calls(ctx context.Context, sidecars []apiclient.ServiceEntry) []meshCall {
 	distinct := map[meshCall]bool{}
 	var transparent *meshCall
 	for _, sidecar := range sidecars {

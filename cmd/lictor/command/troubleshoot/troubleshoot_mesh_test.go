@@ -206,9 +206,9 @@ func TestThousandUpstreams(t *testing.T) {
 
 func TestDialedAddressHasOnePairOfBrackets(t *testing.T) {
 	for _, address := range []string{"2001:db8::7", "[2001:db8::7]"} {
-		var i meshInstance
+		var i apiclient.ServiceEntry
 		i.Service.Address, i.Service.Port = address, 21000
-		if got, want := dialed([]meshInstance{i}, true), cli.QuoteNames([]string{"[2001:db8::7]:21000"}); got != want {
+		if got, want := dialed([]apiclient.ServiceEntry{i}, true), cli.QuoteNames([]string{"[2001:db8::7]:21000"}); got != want {
 			t.Errorf("address %s is printed as %s, want %s", address, got, want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"lictor/internal/apiclient"
 	"lictor/internal/peering"
 )
 
@@ -82,8 +83,8 @@ func (s *meshSearch) explainPeerTarget(ctx context.Context, t peerTarget, use pe
 	if p != nil && p.State == peering.Failing {
 		s.note("the peering with %s is FAILING, so calls use its last known gateways and health. The leader's log has the cause", t.peer)
 	}
-	var gateways []meshInstance
-	if err := s.client.Get(ctx, "/v1/health/connect/"+t.service, url.Values{"peer": {t.peer}}, &gateways); err != nil {
+	gateways, _, err := s.client.ConnectHealth(ctx, t.service, url.Values{"peer": {t.peer}})
+	if err != nil {
 		s.note("failed to read %s: %s", t, err)
 		return
 	}
@@ -123,7 +124,7 @@ func peeringCause(p *peering.Peering) string {
 }
 
 // importCause returns why the connect rows of an imported service, one for each of the peer's gateways, offer no way to it.
-func importCause(t peerTarget, p *peering.Peering, gateways []meshInstance) string {
+func importCause(t peerTarget, p *peering.Peering, gateways []apiclient.ServiceEntry) string {
 	isService := func(name string) bool { return strings.EqualFold(name, t.service) }
 	switch {
 	case len(usable(gateways, false)) > 0:

@@ -9,29 +9,9 @@ import (
 	"strings"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
 	"lictor/internal/proxy/proxycheck"
 )
-
-// serviceInstance is an entry of /v1/health/service.
-type serviceInstance struct {
-	Node struct {
-		Node, Address   string
-		TaggedAddresses map[string]string
-	}
-	Service struct {
-		ID, Address     string
-		Kind            string
-		TaggedAddresses map[string]struct{ Address string }
-	}
-	Checks []healthCheck
-}
-
-func (i serviceInstance) address() string {
-	if i.Service.Address != "" {
-		return i.Service.Address
-	}
-	return i.Node.Address
-}
 
 // service diagnoses why a service or some of its instances are missing from DNS, and why its mesh calls fail.
 func (d *diagnosis) service(ctx context.Context, name string) error {
@@ -39,8 +19,8 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	var instances []serviceInstance
-	if err := d.client.Get(ctx, "/v1/health/service/"+name, nil, &instances); err != nil {
+	instances, _, err := d.client.ServiceHealth(ctx, name, nil)
+	if err != nil {
 		d.catalogFailed(ctx, err)
 		d.syncFailures(self)
 		return nil
@@ -64,7 +44,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 		}
 		return d.unregistered(ctx, self, name)
 	}
-	var served []serviceInstance
+	var served []apiclient.ServiceEntry
 	for _, i := range instances {
 		for n, c := range i.Checks {
 			if o, ok := agentChecks[c.CheckID]; ok && i.Node.Node == self.Config.NodeName && o.Status == c.Status {
@@ -107,7 +87,7 @@ func (d *diagnosis) builtinProxies(ctx context.Context, name string) {
 }
 
 // closedProxies reports the service's Envoy proxies that deny traffic because of an extension.
-func (d *diagnosis) closedProxies(ctx context.Context, self agentSelf, name string) {
+func (d *diagnosis) closedProxies(ctx context.Context, self apiclient.Self, name string) {
 	localNode := self.Config.NodeName
 	if d.datacenter != "" {
 		localNode = ""
@@ -127,7 +107,7 @@ func (d *diagnosis) closedProxies(ctx context.Context, self agentSelf, name stri
 }
 
 // unregistered explains why a service is not in the catalog.
-func (d *diagnosis) unregistered(ctx context.Context, self agentSelf, name string) error {
+func (d *diagnosis) unregistered(ctx context.Context, self apiclient.Self, name string) error {
 	scope := "this datacenter"
 	if d.datacenter != "" {
 		scope = "datacenter " + d.datacenter
@@ -173,21 +153,21 @@ func serviceInDNSName(name string) string {
 }
 
 // instance diagnoses one instance and reports whether DNS includes it.
-func (d *diagnosis) instance(self agentSelf, i serviceInstance) bool {
+func (d *diagnosis) instance(self apiclient.Self, i apiclient.ServiceEntry) bool {
 	inDNS := true
 	for _, c := range i.Checks {
-		c.Node, c.nodeAddress = i.Node.Node, i.Node.Address
+		c.Node = i.Node.Node
 		excluded := c.Status == "critical" || (self.DebugConfig.DNSOnlyPassing && c.Status == "warning")
 		switch {
 		case excluded:
 			inDNS = false
-			d.reportCheck(self, c)
+			d.reportCheck(self, c, i.Node.Address)
 		case c.Status == "warning":
-			d.ok("%s has status warning, which does not exclude the instance from DNS: %s", c.title(), firstLine(c.Output))
+			d.ok("%s has status warning, which does not exclude the instance from DNS: %s", checkTitle(c), firstLine(c.Output))
 		}
 	}
-	if ip := net.ParseIP(i.address()); ip != nil && ip.IsUnspecified() {
-		d.report(finding{fmt.Sprintf("instance %s on node %s has the unroutable address %s", i.Service.ID, i.Node.Node, i.address()),
+	if ip := net.ParseIP(i.Address()); ip != nil && ip.IsUnspecified() {
+		d.report(finding{fmt.Sprintf("instance %s on node %s has the unroutable address %s", i.Service.ID, i.Node.Node, i.Address()),
 			"Register it with a reachable address, or omit the address to use the node's."})
 	}
 	return inDNS

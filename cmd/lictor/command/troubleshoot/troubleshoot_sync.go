@@ -8,12 +8,13 @@ import (
 
 	"lictor/catalog/clusterreg"
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/apiclient"
 )
 
 const syncAdvice = "The agent syncs it when a leader is available. If this persists, check the agent log for anti-entropy errors: lictor monitor"
 
 // syncFailures reports that the agent cannot write services or checks to the catalog.
-func (d *diagnosis) syncFailures(self agentSelf) {
+func (d *diagnosis) syncFailures(self apiclient.Self) {
 	stats := self.Stats.Agent
 	if d.datacenter != "" || stats.SyncFailures == "" {
 		return
@@ -27,12 +28,12 @@ func (d *diagnosis) syncFailures(self agentSelf) {
 
 // compareWithAgent reports the instances of a service that the agent has and the catalog lacks. It returns whether the agent
 // has any instance.
-func (d *diagnosis) compareWithAgent(ctx context.Context, self agentSelf, name string, instances []serviceInstance) (registered bool, _ error) {
+func (d *diagnosis) compareWithAgent(ctx context.Context, self apiclient.Self, name string, instances []apiclient.ServiceEntry) (registered bool, _ error) {
 	if d.datacenter != "" {
 		return false, nil
 	}
-	var agentServices map[string]struct{ Service string }
-	if err := d.client.Get(ctx, "/v1/agent/services", nil, &agentServices); err != nil {
+	agentServices, err := d.client.AgentServices(ctx)
+	if err != nil {
 		return false, cli.Failf("Error querying the agent's services: %w", err)
 	}
 	for _, id := range slices.Sorted(maps.Keys(agentServices)) {
@@ -40,7 +41,7 @@ func (d *diagnosis) compareWithAgent(ctx context.Context, self agentSelf, name s
 			continue
 		}
 		registered = true
-		matches := func(i serviceInstance) bool {
+		matches := func(i apiclient.ServiceEntry) bool {
 			return i.Service.ID == id && (i.Node.Node == self.Config.NodeName || i.Node.Node == clusterreg.Node)
 		}
 		if !slices.ContainsFunc(instances, matches) {
@@ -51,21 +52,21 @@ func (d *diagnosis) compareWithAgent(ctx context.Context, self agentSelf, name s
 }
 
 // compareChecks reports the agent's checks of the instances that the catalog lacks, or has with another status.
-func (d *diagnosis) compareChecks(self agentSelf, instances []serviceInstance, agentChecks map[string]healthCheck) {
+func (d *diagnosis) compareChecks(self apiclient.Self, instances []apiclient.ServiceEntry, agentChecks map[string]apiclient.Check) {
 	for _, id := range slices.Sorted(maps.Keys(agentChecks)) {
 		c := agentChecks[id]
-		at := slices.IndexFunc(instances, func(i serviceInstance) bool {
+		at := slices.IndexFunc(instances, func(i apiclient.ServiceEntry) bool {
 			return i.Node.Node == self.Config.NodeName && (c.ServiceID == "" || c.ServiceID == i.Service.ID)
 		})
 		if at < 0 {
 			continue
 		}
 		checks := instances[at].Checks
-		switch n := slices.IndexFunc(checks, func(other healthCheck) bool { return other.CheckID == id }); {
+		switch n := slices.IndexFunc(checks, func(other apiclient.Check) bool { return other.CheckID == id }); {
 		case n < 0:
-			d.report(finding{fmt.Sprintf("the agent reports %s for %s, but the catalog lacks that check", c.Status, c.title()), syncAdvice})
+			d.report(finding{fmt.Sprintf("the agent reports %s for %s, but the catalog lacks that check", c.Status, checkTitle(c)), syncAdvice})
 		case checks[n].Status != c.Status:
-			d.report(finding{fmt.Sprintf("the agent reports %s for %s, but the catalog reports %s", c.Status, c.title(), checks[n].Status), syncAdvice})
+			d.report(finding{fmt.Sprintf("the agent reports %s for %s, but the catalog reports %s", c.Status, checkTitle(c), checks[n].Status), syncAdvice})
 		}
 	}
 }

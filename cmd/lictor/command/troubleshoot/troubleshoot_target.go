@@ -162,7 +162,7 @@ func (s *meshSearch) examine(ctx context.Context, t chainTarget) (v targetVerdic
 	if t.Subset.Filter != "" {
 		query.Set("filter", t.Subset.Filter)
 	}
-	all, hidden, err := s.meshInstances(ctx, "/v1/health/connect/"+t.Service, query)
+	all, hidden, err := s.client.ConnectHealth(ctx, t.Service, query)
 	healthy := usable(all, t.Subset.OnlyPassing)
 	switch {
 	case t.Datacenter != s.home && failedToReachServers(err):
@@ -195,7 +195,7 @@ func (s *meshSearch) examine(ctx context.Context, t chainTarget) (v targetVerdic
 func (s *meshSearch) explainAbsence(ctx context.Context, t chainTarget) targetVerdict {
 	query := url.Values{"dc": {t.Datacenter}}
 	if t.Subset.Filter != "" {
-		switch all, _, err := s.meshInstances(ctx, "/v1/health/connect/"+t.Service, query); {
+		switch all, _, err := s.client.ConnectHealth(ctx, t.Service, query); {
 		case err != nil:
 			return targetVerdict{unknown: readFailure(err)}
 		case len(all) > 0:
@@ -203,7 +203,7 @@ func (s *meshSearch) explainAbsence(ctx context.Context, t chainTarget) targetVe
 				"Correct the service-resolver of %s, or the tags and metadata of its sidecars", len(all), t.Subset.Filter, t.Service)}
 		}
 	}
-	switch all, hidden, err := s.meshInstances(ctx, "/v1/health/service/"+t.Service, query); {
+	switch all, hidden, err := s.client.ServiceHealth(ctx, t.Service, query); {
 	case err != nil:
 		return targetVerdict{unknown: readFailure(err)}
 	case len(all) > 0 || hidden:
@@ -224,15 +224,15 @@ func (s *meshSearch) explainAbsence(ctx context.Context, t chainTarget) targetVe
 	return targetVerdict{outage: cause}
 }
 
-func usable(all []meshInstance, onlyPassing bool) []meshInstance {
-	fails := func(c healthCheck) bool {
+func usable(all []apiclient.ServiceEntry, onlyPassing bool) []apiclient.ServiceEntry {
+	fails := func(c apiclient.Check) bool {
 		return c.Status == catalog.Critical || (onlyPassing && c.Status == catalog.Warning)
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(i meshInstance) bool { return slices.ContainsFunc(i.Checks, fails) })
+	return slices.DeleteFunc(slices.Clone(all), func(i apiclient.ServiceEntry) bool { return slices.ContainsFunc(i.Checks, fails) })
 }
 
 // sidecarCause describes a critical check of the sidecar itself. An alias check mirrors the application.
-func (s *meshSearch) sidecarCause(i meshInstance, datacenter string) string {
+func (s *meshSearch) sidecarCause(i apiclient.ServiceEntry, datacenter string) string {
 	fix := "Start its proxy with lictor connect envoy or lictor connect proxy, or read its log"
 	switch noPort := s.missingGRPC(i.Node.Node); {
 	case i.Service.Meta[catalog.BuiltinProxyMeta] != "":
@@ -249,7 +249,7 @@ func (s *meshSearch) sidecarCause(i meshInstance, datacenter string) string {
 	return ""
 }
 
-func (s *meshSearch) unhealthyCause(i meshInstance, t chainTarget) string {
+func (s *meshSearch) unhealthyCause(i apiclient.ServiceEntry, t chainTarget) string {
 	if cause := s.sidecarCause(i, t.Datacenter); cause != "" {
 		return cause
 	}
@@ -257,7 +257,7 @@ func (s *meshSearch) unhealthyCause(i meshInstance, t chainTarget) string {
 	if t.Datacenter != s.home || s.datacenter != "" {
 		command += "-datacenter=" + t.Datacenter + " "
 	}
-	failing := slices.IndexFunc(i.Checks, func(c healthCheck) bool { return c.Status == catalog.Critical })
+	failing := slices.IndexFunc(i.Checks, func(c apiclient.Check) bool { return c.Status == catalog.Critical })
 	if failing < 0 {
 		return "the subset has OnlyPassing, and a check has status warning. Run " + command + t.Service
 	}
@@ -266,11 +266,11 @@ func (s *meshSearch) unhealthyCause(i meshInstance, t chainTarget) string {
 	if c.Type == "alias" {
 		return fmt.Sprintf("the application on node %s fails a check: %s. Run %s%s", c.Node, firstLine(c.Output), command, t.Service)
 	}
-	return fmt.Sprintf("%s is critical: %s. Run %s%s", c.title(), firstLine(c.Output), command, t.Service)
+	return fmt.Sprintf("%s is critical: %s. Run %s%s", checkTitle(c), firstLine(c.Output), command, t.Service)
 }
 
 // uncheckedHint warns that a sidecar is healthy whether or not an application without checks listens.
-func (s *meshSearch) uncheckedHint(ctx context.Context, t chainTarget, i meshInstance) string {
+func (s *meshSearch) uncheckedHint(ctx context.Context, t chainTarget, i apiclient.ServiceEntry) string {
 	var checks []struct{}
 	err := s.client.Get(ctx, "/v1/health/checks/"+t.Service, url.Values{"dc": {t.Datacenter}}, &checks)
 	if err != nil || len(checks) > 0 || i.Service.Kind != catalog.ConnectProxy {
@@ -284,7 +284,7 @@ const gatewayModeAdvice = "If the caller's network cannot reach that datacenter'
 	"to local or remote: MeshGateway.Mode in proxy-defaults, or mesh_gateway.mode in the upstream"
 
 // route says which addresses the calls to another datacenter dial, or why they have no way there.
-func (s *meshSearch) route(ctx context.Context, t chainTarget, healthy []meshInstance) (route, cause string) {
+func (s *meshSearch) route(ctx context.Context, t chainTarget, healthy []apiclient.ServiceEntry) (route, cause string) {
 	mode := t.MeshGateway.Mode
 	if t.Datacenter == s.home {
 		return "", ""
@@ -310,7 +310,7 @@ func (s *meshSearch) route(ctx context.Context, t chainTarget, healthy []meshIns
 }
 
 // dialed formats the addresses by which proxies reach instances, from the same datacenter or over the WAN.
-func dialed(all []meshInstance, wan bool) string {
+func dialed(all []apiclient.ServiceEntry, wan bool) string {
 	var addresses []string
 	for _, i := range all {
 		host, port := cmp.Or(i.Service.Address, i.Node.Address), i.Service.Port
@@ -324,7 +324,7 @@ func dialed(all []meshInstance, wan bool) string {
 
 // A gatewayList has the healthy mesh gateways of a datacenter.
 type gatewayList struct {
-	healthy []meshInstance
+	healthy []apiclient.ServiceEntry
 	known   bool // the catalog was read
 }
 
@@ -339,7 +339,7 @@ func (s *meshSearch) meshGateways(ctx context.Context, datacenter string) gatewa
 	list := gatewayList{known: err == nil && len(names) <= maxMeshReads}
 	for name := range names {
 		if list.known {
-			all, _, err := s.meshInstances(ctx, "/v1/health/service/"+name, url.Values{"dc": {datacenter}})
+			all, _, err := s.client.ServiceHealth(ctx, name, url.Values{"dc": {datacenter}})
 			list = gatewayList{append(list.healthy, usable(all, false)...), err == nil}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/preflight"
+	"lictor/httpapi"
 	"lictor/internal/apiclient"
 	"lictor/internal/foundation/release"
 )
@@ -127,14 +128,7 @@ func (r *report) checkReleases(k *preflight.Cluster, from string) {
 
 // checkServers finds out whether a server can be restarted without an outage.
 func (r *report) checkServers(k *preflight.Cluster) {
-	state, err := preflight.Get[struct {
-		Healthy          bool
-		FailureTolerance int
-		Servers          map[string]struct {
-			Name    string
-			Healthy bool
-		}
-	}](k, "/v1/operator/autopilot/state", nil)
+	state, err := preflight.Get[httpapi.AutopilotState](k, "/v1/operator/autopilot/state", nil)
 	if err != nil {
 		r.Unchecked = append(r.Unchecked, finding{ID: "servers", Area: "Servers", When: preflight.Before,
 			Text: "Make sure that all servers are healthy, and that the cluster can spare one.", Error: err.Error()})
