@@ -77,7 +77,7 @@ e2e-ui: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or C
 	cd $(WEB) && npm test
 e2e-upgrade: build skewable $(PREVIOUS) ## open the data of every release, and upgrade clusters from the previous one and roll back; needs Linux for all tests
 	$(UPGRADE_TEST)
-e2e-vault: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault in PATH, or VAULT=/path/to/vault
+e2e-vault: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault and Envoy in PATH, or VAULT=/path and ENVOY=/path
 	$(E2E) -parallel 12 ./internal/test/e2e/vault
 e2e-windows: build ## test the Windows build under Wine; needs Linux amd64 with wine, wine64 and binutils
 	GOOS=windows GOARCH=amd64 $(GO) build -ldflags '-s -w' -o bin/lictor.exe ./cmd/lictor

@@ -16,9 +16,8 @@ import (
 	"lictor/internal/test/kit/testport"
 )
 
-// serve runs an echo service behind a built-in proxy on agent a.
-func serve(a *agent, service string) {
-	t := a.t
+// startEcho runs an echo service until the test ends.
+func startEcho(t *testing.T) *net.TCPAddr {
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	t.Cleanup(func() { listener.Close() })
 	go func() {
@@ -33,8 +32,14 @@ func serve(a *agent, service string) {
 			}()
 		}
 	}()
+	return listener.Addr().(*net.TCPAddr)
+}
+
+// serve runs an echo service behind a built-in proxy on agent a.
+func serve(a *agent, service string) {
+	t := a.t
 	start(t, "the proxy of "+service, a.Path, "connect", "proxy", "-http-addr", a.Addr("http"), "-service", service,
-		"-listen", testport.Addr(t), "-service-addr", listener.Addr().String(), "-register")
+		"-listen", testport.Addr(t), "-service-addr", startEcho(t).String(), "-register")
 }
 
 // traffic opens one connection after another through two built-in proxies. Any failure after the first success fails the test.
@@ -84,6 +89,11 @@ func echo(port int) error {
 	if err != nil {
 		return err
 	}
+	return echoOver(conn)
+}
+
+// echoOver closes the connection.
+func echoOver(conn net.Conn) error {
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(echoTimeout))
 	const sent = "ping"

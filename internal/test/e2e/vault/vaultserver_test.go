@@ -148,11 +148,16 @@ func (v *vaultServer) mountRoot(path string) string {
 // mountUnderCompany creates a mount with an intermediate of a company's CA, and returns the company's root.
 func (v *vaultServer) mountUnderCompany(path string) string {
 	company := v.mountRoot("company")
+	v.mountCompanyIntermediate(path)
+	return company
+}
+
+// mountCompanyIntermediate creates a mount with a CA that the mount "company" has signed.
+func (v *vaultServer) mountCompanyIntermediate(path string) {
 	v.mount(path)
-	csr := v.do("PUT", path+"/intermediate/generate/internal", object{"common_name": "mesh CA", "key_type": "ec"})["csr"]
+	csr := v.do("PUT", path+"/intermediate/generate/internal", object{"common_name": path + " CA", "key_type": "ec"})["csr"]
 	signed := v.do("PUT", "company/root/sign-intermediate", object{"csr": csr, "format": "pem_bundle", "ttl": "43800h", "use_csr_values": true})
 	v.do("PUT", path+"/intermediate/set-signed", object{"certificate": signed["certificate"]})
-	return company
 }
 
 func TestClientWithRealVault(t *testing.T) {
