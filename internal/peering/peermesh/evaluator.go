@@ -29,6 +29,7 @@ func TrustFor(tx *state.Tx, datacenter, peer string) (*catalog.PeerTrust, error)
 		for block, rest := pem.Decode([]byte(root.RootCert)); block != nil; block, rest = pem.Decode(rest) {
 			if block.Type == "CERTIFICATE" {
 				t.Roots = append(t.Roots, peering.CanonicalPEM(block.Bytes))
+				break // any others belong to the CAs above the root, which also sign certificates outside the mesh
 			}
 		}
 	}

@@ -67,9 +67,9 @@ func TestInvalidNameSparesOtherExports(t *testing.T) {
 	}
 }
 
-func TestTrustHasEveryCertificateOfABundle(t *testing.T) {
-	want := []string{rootPEM("rsa"), rootPEM("version1")}
-	bundle := "subject=Root\n" + want[0] + "-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n" + want[1]
+func TestTrustHasOnlyFirstCertificateOfARoot(t *testing.T) {
+	want := []string{rootPEM("rsa")}
+	bundle := "subject=Root\n-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n" + want[0] + rootPEM("version1")
 	if trust, err := TrustFor(newLog(t, setRoot(bundle)).DB().Read(), "dc1", "far"); err != nil || !slices.Equal(trust.Roots, want) {
 		t.Errorf("got %+v, %v", trust, err)
 	}

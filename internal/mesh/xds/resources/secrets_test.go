@@ -83,12 +83,11 @@ func TestOnlyFirstCertificateOfRootIsTrusted(t *testing.T) {
 		const format = "-----BEGIN CERTIFICATE-----\n%s\n-----END CERTIFICATE-----\n"
 		return fmt.Sprintf(format+format, name, "company")
 	}
-	snap, peer := sidecarSnapshot(t, dbUpstream), trustedWest()
-	snap.Roots.Roots, peer.Roots = []*ca.Root{{RootCert: chain("old")}, {RootCert: chain("new")}}, []string{chain("west1"), chain("west2")}
-	snap.HasPeers, snap.PeerCallers = true, proxystate.PeerCallers{Peers: []proxystate.TrustedPeer{peer}, Passthrough: true, BySNI: true}
+	snap := sidecarSnapshot(t, dbUpstream)
+	snap.Roots.Roots = []*ca.Root{{RootCert: chain("old")}, {RootCert: chain("new")}}
 	for _, envoy := range []Series{Unknown, sinceMeshSecrets} {
 		text := renderSet(t, generateFor(t, snap, envoy))
-		if strings.Contains(text, "company") || !hasLine(text, `\nold\n...\nnew\n`) || !hasLine(text, `\nwest1\n...\nwest2\n`) {
+		if strings.Contains(text, "company") || !hasLine(text, `\nold\n...\nnew\n`) {
 			t.Errorf("Envoy %s got:\n%s", envoy, text)
 		}
 	}

@@ -4,6 +4,7 @@ package envoy
 
 import (
 	"bytes"
+	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -82,19 +83,24 @@ type identity tls.Certificate
 // sign uses the cluster's CA key directly, so it also issues what the CA would refuse.
 func (p *peer) sign(uris ...string) identity {
 	p.t.Helper()
+	return newIdentity(p.t, p.activeRoot(), p.caKey, uris...)
+}
+
+func newIdentity(t *testing.T, issuer *x509.Certificate, issuerKey crypto.Signer, uris ...string) identity {
+	t.Helper()
 	key, _, err := pki.NewKey()
-	must(p.t, err)
+	must(t, err)
 	template := &x509.Certificate{SerialNumber: pki.NewSerial(), NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(time.Hour),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}}
 	for _, text := range uris {
 		uri, err := url.Parse(text)
-		must(p.t, err)
+		must(t, err)
 		template.URIs = append(template.URIs, uri)
 	}
-	text, err := pki.Sign(template, p.activeRoot(), key.Public(), p.caKey)
-	must(p.t, err)
+	text, err := pki.Sign(template, issuer, key.Public(), issuerKey)
+	must(t, err)
 	leaf, err := pki.ParseCertificate(text)
-	must(p.t, err)
+	must(t, err)
 	return identity{Certificate: [][]byte{leaf.Raw}, PrivateKey: key}
 }
 

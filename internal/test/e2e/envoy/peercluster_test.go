@@ -19,6 +19,7 @@ type peer struct {
 	name        string
 	cluster     *proccluster.Cluster
 	caKey       crypto.Signer
+	ca          *companyCA // nil without peerOptions.company
 	trustDomain string
 	gateway     *proxy // its mesh gateway, once that runs
 }
@@ -26,14 +27,20 @@ type peer struct {
 type peerOptions struct {
 	acls         bool
 	defaultAllow bool
-	production   bool   // three servers and a client agent, instead of one server that also serves the proxies
-	clusterID    string // the default is random
+	production   bool       // three servers and a client agent, instead of one server that also serves the proxies
+	clusterID    string     // the default is random
+	company      *companyCA // signs the cluster's CA; the default is a self-signed one
 }
 
 func startPeer(t *testing.T, name string, o peerOptions) *peer {
 	key, keyPEM, err := pki.NewKey()
 	must(t, err)
 	caConfig := object{"private_key": keyPEM}
+	var ca *companyCA
+	if o.company != nil {
+		ca = newCompanyCA(t, name, o.company)
+		key, caConfig = ca.key, object{"private_key": ca.keyPEM, "root_cert": ca.chainPEM}
+	}
 	if o.clusterID != "" {
 		caConfig["cluster_id"] = o.clusterID
 	}
@@ -55,7 +62,7 @@ func startPeer(t *testing.T, name string, o peerOptions) *peer {
 	for _, client := range c.Clients {
 		must(t, client.ReservePorts("grpc"))
 	}
-	p := &peer{name: name, cluster: c, caKey: key, mesh: &mesh{options: options{acls: o.acls, drain: shortDrain}, Agent: c.Server(0), server: c.Server(0), t: t}}
+	p := &peer{name: name, cluster: c, caKey: key, ca: ca, mesh: &mesh{options: options{acls: o.acls, drain: shortDrain}, Agent: c.Server(0), server: c.Server(0), t: t}}
 	if o.production {
 		p.Agent = c.Client(0)
 	}
