@@ -60,26 +60,6 @@ func trustsCAForKeys(k *Cluster) ([]string, error) {
 	return found("JWT providers with TrustedCA", names), err
 }
 
-// templatesLimitRegexps finds the bootstrap templates that keep Envoy's small default limit on regular expressions.
-func templatesLimitRegexps(k *Cluster) ([]string, error) {
-	keepsLimit := func(config map[string]any) bool {
-		template, _ := config["envoy_bootstrap_json_tpl"].(string)
-		return template != "" && !strings.Contains(template, "max_program_size")
-	}
-	proxies, proxiesErr := k.proxies()
-	var names []string
-	for _, p := range proxies {
-		if keepsLimit(p.ServiceProxy.Config) {
-			names = append(names, p.Node+"/"+p.ServiceName)
-		}
-	}
-	defaults, err := entries[struct{ Config map[string]any }](k, configentry.ProxyDefaults)
-	if len(defaults) > 0 && keepsLimit(defaults[0].Config) {
-		names = append(names, configentry.ProxyDefaults+"/global")
-	}
-	return found("templates without the limit in", names), cmp.Or(proxiesErr, err)
-}
-
 func hasRootWithChain(k *Cluster) ([]string, error) {
 	if proxies, err := k.proxies(); len(proxies) == 0 {
 		return nil, err

@@ -140,9 +140,6 @@ func meshNotes() []Note {
 		{ID: "jwks-host-name", Area: mesh, When: Before, Impact: Breaking, applies: trustsCAForKeys,
 			Text: "If a JWT provider has `TrustedCA`, make sure that its server's certificate has the host of the `URI`. " +
 				"Envoy now verifies that name, and otherwise rejects the provider's tokens."},
-		{ID: "bootstrap-templates", Area: mesh, When: Before, Impact: Breaking, applies: templatesLimitRegexps,
-			Text: "If `envoy_bootstrap_json_tpl` does not raise `re2.max_program_size.error_level`, set that to 1048576 in its `layered_runtime`, " +
-				"and restart Envoy. Rules on paths and headers now use larger expressions, and Envoy refuses every request if it rejects one."},
 		{ID: "company-certificates", Area: mesh, When: Before, Impact: Breaking, applies: hasRootWithChain,
 			Text: "If the mesh's CA is below another root, give callers that use other certificates of that root a mesh certificate. Envoy no longer admits them."},
 		{ID: "invalid-intentions", Area: mesh, When: Before, Impact: Breaking, applies: hasRefusedIntentions,

@@ -210,7 +210,6 @@ func meshCases() map[string][]noteCase {
 	ingress := func(protocol string) fixture {
 		return entry("ingress-gateway", `"Name":"gw","Listeners":[{"Protocol":"`+protocol+`","Services":[{"Name":"api"}]}]`)
 	}
-	template := func(text string) string { return fmt.Sprintf(`"Config":{"envoy_bootstrap_json_tpl":%q}`, text) }
 	allHTTP := entry("proxy-defaults", `"Config":{"protocol":"http"}`)
 	withProxies := []noteCase{manual(sidecars("")), clean(nil)}
 	return map[string][]noteCase{
@@ -234,10 +233,6 @@ func meshCases() map[string][]noteCase {
 			clean(provider("http://sso.test/keys", trusted)), clean(fixture{version: "1.7.3", "/v1/config/jwt-provider": "invalid config entry kind"}),
 		},
 		"company-certificates": {applies(roots(2), `["r"]`), clean(roots(1))},
-		"bootstrap-templates": {
-			applies(sidecars(template("{}")), `["s1/web-sidecar-proxy"]`), applies(entry("proxy-defaults", template("{}")), `["proxy-defaults/global"]`),
-			clean(sidecars(template(`{"re2.max_program_size.error_level": 1048576}`))), clean(sidecars("")),
-		},
 		"invalid-extensions": {
 			applies(entry("service-defaults", `"Name":"api",`+badLua), `["service-defaults/api"]`), applies(sidecars(badLua), `["s1/web-sidecar-proxy"]`),
 			clean(sidecars(`"EnvoyExtensions":[{"Name":"builtin/wasm"}]`)),

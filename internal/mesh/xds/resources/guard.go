@@ -38,6 +38,8 @@ type guardSpec struct {
 	suffix  string // of the filters' names. A sidecar's have none, because overrides may refer to them.
 	http    bool
 	policy  authz.Policy
+
+	lacksRegexLimit bool // see generator.lacksRegexLimit
 }
 
 // SetEpoch records an epoch in the filter chains of the guard. Envoy drains a chain whose epoch changes, which is the only way to end
@@ -93,9 +95,18 @@ func makeUnique(filter *corev3.TypedExtensionConfig) {
 	filter.TypedConfig = pack(config)
 }
 
-// filters returns the same names for any policy. So an HTTP service always has a JWT filter, and open connections can verify tokens as
-// soon as the rules demand them.
+// filters returns the guard's filters for a policy.
 func (s guardSpec) filters(policy authz.Policy) ([]*corev3.TypedExtensionConfig, error) {
+	filters, err := s.namedFilters(policy)
+	if err == nil && s.lacksRegexLimit {
+		err = rewriteAll(filters, addRegexLimit)
+	}
+	return filters, err
+}
+
+// namedFilters returns the same names for any policy. So an HTTP service always has a JWT filter, and open connections can verify tokens as
+// soon as the rules demand them.
+func (s guardSpec) namedFilters(policy authz.Policy) ([]*corev3.TypedExtensionConfig, error) {
 	if !s.http {
 		rbac, err := policy.NetworkFilter()
 		return []*corev3.TypedExtensionConfig{{Name: rbac.GetName() + s.suffix, TypedConfig: rbac.GetTypedConfig()}}, err
@@ -122,6 +133,7 @@ func (s guardSpec) filters(policy authz.Policy) ([]*corev3.TypedExtensionConfig,
 func (g *generator) guard(chain *listenerv3.FilterChain, spec guardSpec) ([]*corev3.TypedExtensionConfig, error) {
 	at := slices.IndexFunc(g.set.Guards, func(x *Guard) bool { return x.spec.suffix == spec.suffix && x.spec.http == spec.http })
 	if at < 0 {
+		spec.lacksRegexLimit = g.lacksRegexLimit()
 		filters, err := spec.filters(spec.policy)
 		if err == nil {
 			err = checkAll(g, filters)
