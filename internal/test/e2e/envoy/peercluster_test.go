@@ -62,7 +62,8 @@ func startPeer(t *testing.T, name string, o peerOptions) *peer {
 	for _, client := range c.Clients {
 		must(t, client.ReservePorts("grpc"))
 	}
-	p := &peer{name: name, cluster: c, caKey: key, ca: ca, mesh: &mesh{options: options{acls: o.acls, drain: shortDrain}, Agent: c.Server(0), server: c.Server(0), t: t}}
+	p := &peer{name: name, cluster: c, caKey: key, ca: ca,
+		mesh: &mesh{options: options{acls: o.acls, drain: shortDrain}, Agent: c.Server(0), server: c.Server(0), t: t}}
 	if o.production {
 		p.Agent = c.Client(0)
 	}
