@@ -2,6 +2,8 @@ package local
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"lictor/catalog"
 	"lictor/health"
@@ -36,26 +38,39 @@ func (s aliasSource) Aliased(ctx context.Context, q health.AliasQuery) (health.A
 			state.Checks = append(state.Checks, e.checks[id].row)
 		}
 	}
-	state.Checks = append(state.Checks, s.aliasedNodeChecks()...)
+	state.Checks = append(state.Checks, s.table.aliasedNodeChecks()...)
 	return state, nil
 }
 
 // nodeHealth returns the health of this node, whose serfHealth always passes. The caller holds mu.
 func (s aliasSource) nodeHealth() health.AliasState {
-	checks := append(s.aliasedNodeChecks(), &catalog.Check{CheckID: serfHealth, Status: catalog.Passing})
+	checks := slices.Concat(s.table.aliasedNodeChecks(), []*catalog.Check{{CheckID: serfHealth, Status: catalog.Passing}})
 	return health.AliasState{Node: s.Node.Node, Found: true, Checks: checks, Changed: s.table.watchChecks("")}
 }
 
-// aliasedNodeChecks returns the node checks that count for a local alias. Local aliases are skipped, because two of them
-// would keep each other critical. The caller holds mu.
-func (s aliasSource) aliasedNodeChecks() []*catalog.Check {
-	var rows []*catalog.Check
-	for _, id := range sortedKeys(s.table.nodeChecks) {
-		if c := s.table.nodeChecks[id]; c.row.Type != catalog.TypeAlias || !s.isLocalNode(c.def.AliasNode) {
-			rows = append(rows, c.row)
+// aliasedNodeChecks returns the node checks that count for a local alias, sorted by ID. Local aliases are skipped, because two of them
+// would keep each other critical. The result is shared and must not be modified.
+func (t *table) aliasedNodeChecks() []*catalog.Check {
+	if t.aliased != nil {
+		return t.aliased
+	}
+	t.aliased = []*catalog.Check{}
+	for _, id := range sortedKeys(t.nodeChecks) {
+		if c := t.nodeChecks[id]; !t.isLocalAlias(c) {
+			t.aliased = append(t.aliased, c.row)
 		}
 	}
-	return rows
+	return t.aliased
+}
+
+// isLocalAlias reports whether a registered check is an alias of this node or of one of its services.
+func (t *table) isLocalAlias(c *check) bool {
+	return c.row.Type == catalog.TypeAlias && refersTo(c.def.AliasNode, t.node)
+}
+
+// refersTo reports whether an AliasNode refers to this agent's node.
+func refersTo(aliasNode string, local *catalog.Node) bool {
+	return aliasNode == "" || strings.EqualFold(aliasNode, local.Node) || aliasNode == local.ID
 }
 
 // aliasToken returns the token that an alias check or its service was registered with, or "" for the default token.

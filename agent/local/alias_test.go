@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/health"
 )
 
 func (b *fixture) expectStatus(want string, ids ...string) {
@@ -53,5 +54,40 @@ func TestAliasRecoversWhenCheckMovesAway(t *testing.T) {
 			b.must(b.RegisterCheck(b.t.Context(), d, ""))
 			b.expectStatus(step.want, "service:proxy")
 		}
+	})
+}
+
+// Waking every alias for each new one would make their registration quadratic.
+func TestLocalAliasWakesNoOtherAlias(t *testing.T) {
+	running(t, scheduled, func(b *fixture) {
+		ctx := b.t.Context()
+		b.register(&catalog.ServiceDefinition{Name: "web"})
+		state, err := aliasSource{b.inventory}.Aliased(ctx, health.AliasQuery{Service: "web"})
+		b.must(err)
+		for _, target := range []string{"web", "missing"} {
+			b.must(b.RegisterCheck(ctx, &catalog.CheckDefinition{Name: "alias", AliasService: target}, ""))
+			synctest.Wait()
+		}
+		b.must(b.DeregisterCheck(ctx, "alias"))
+		select {
+		case <-state.Changed:
+			b.t.Error("a local alias woke the aliases of a service")
+		default:
+		}
+	})
+}
+
+func TestAliasFollowsNodeCheckThatChangesType(t *testing.T) {
+	running(t, scheduled, func(b *fixture) {
+		ctx := b.t.Context()
+		b.must(b.RegisterCheck(ctx, &catalog.CheckDefinition{Name: "node", AliasNode: "node1"}, ""))
+		for range 2 {
+			b.must(b.RegisterCheck(ctx, &catalog.CheckDefinition{Name: "c", AliasService: "missing"}, ""))
+			b.expectStatus(catalog.Passing, "node")
+			b.must(b.RegisterCheck(ctx, &catalog.CheckDefinition{Name: "c", TTL: catalog.Duration(time.Hour)}, ""))
+			b.expectStatus(catalog.Critical, "node")
+		}
+		b.must(b.DeregisterCheck(ctx, "c"))
+		b.expectStatus(catalog.Passing, "node")
 	})
 }

@@ -52,7 +52,6 @@ func (s *registrar) installCheck(c *check) error {
 		for _, outdated := range s.table.displaced(c.def) {
 			s.dropCheck(outdated, fx)
 		}
-		s.table.checksChanged(c.row.ServiceID)
 		return nil
 	})
 }

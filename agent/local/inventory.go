@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"strings"
 
 	"lictor/catalog"
 	"lictor/internal/foundation/logmutex"
@@ -120,9 +119,7 @@ func (s *inventory) Serial(id string) uint64 {
 }
 
 // isLocalNode reports whether an AliasNode refers to this agent's node.
-func (s *inventory) isLocalNode(node string) bool {
-	return node == "" || strings.EqualFold(node, s.Node.Node) || node == s.Node.ID
-}
+func (s *inventory) isLocalNode(node string) bool { return refersTo(node, s.Node) }
 
 // SetNode updates the node that is synced to the catalog. Its name and ID must not change.
 func (s *inventory) SetNode(node *catalog.Node) {
@@ -163,6 +160,6 @@ func (s *inventory) dropService(id string, fx *effects) error {
 func (s *inventory) dropCheck(c *check, fx *effects) {
 	stopTimer(&c.outputTimer)
 	s.table.dropCheck(c)
-	s.table.checksChanged(c.row.ServiceID)
+	s.table.checkChanged(c)
 	fx.removed[key{checkKind, c.row.CheckID}] = c.row.ServiceID
 }

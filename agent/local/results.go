@@ -59,7 +59,7 @@ func (s *inventory) setCheckState(c *check, status, output string) {
 		stopTimer(&c.outputTimer)
 		s.markCheckDirty(c)
 	}
-	s.table.checksChanged(row.ServiceID)
+	s.table.checkChanged(c)
 }
 
 func (s *inventory) markCheckDirty(c *check) {

@@ -106,7 +106,7 @@ func (l loader) finishStartup() error {
 		err := l.supervisor.runCheck(c, remaining[id])
 		if err != nil && c.source == API {
 			l.markCannotRun(c, err)
-			l.table.checksChanged(c.row.ServiceID)
+			l.table.checkChanged(c)
 			err = nil
 		}
 		l.mu.Unlock()
@@ -155,7 +155,7 @@ func (s *syncer) adoptResults(remote []*catalog.Check) {
 // isBehind reports whether the catalog may know of a failure that a check does not. A local alias always has a result, but that
 // derives from restored checks, so it must be computed again before it is synced. The caller holds mu.
 func (s *syncer) isBehind(c *check, remote *catalog.Check) bool {
-	if c.row.Type == catalog.TypeAlias && s.isLocalNode(c.def.AliasNode) {
+	if s.table.isLocalAlias(c) {
 		return remote.Status != catalog.Passing && severity(remote.Status) >= severity(c.row.Status)
 	}
 	return c.resumed.Retained && severity(remote.Status) > severity(c.row.Status)
@@ -166,7 +166,7 @@ func (s *syncer) adoptResult(c *check, remote *catalog.Check) {
 	row := *c.row
 	row.Status, row.Output = remote.Status, checkrule.StoredOutput(remote.Output, s.settings.DiscardCheckOutput)
 	c.row, c.hadOutput = &row, row.Output != ""
-	s.table.checksChanged(row.ServiceID)
+	s.table.checkChanged(c)
 	retry.Wake(s.checkpointDue)
 }
 

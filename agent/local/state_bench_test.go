@@ -62,3 +62,20 @@ func BenchmarkCompare(b *testing.B) {
 		s.mu.Unlock()
 	}
 }
+
+func BenchmarkRegisterAliases(b *testing.B) {
+	for _, n := range []int{200, 2000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			for b.Loop() {
+				s := open(&testing.T{}, scheduled)
+				s.register(&catalog.ServiceDefinition{Name: "web"})
+				for i := range n {
+					if err := s.RegisterCheck(b.Context(), &catalog.CheckDefinition{Name: fmt.Sprint("alias", i), AliasService: "web"}, ""); err != nil {
+						b.Fatal(err)
+					}
+				}
+				s.Stop()
+			}
+		})
+	}
+}

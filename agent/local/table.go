@@ -16,6 +16,7 @@ type table struct {
 	services   map[string]*service
 	checks     map[string]*check
 	nodeChecks map[string]*check        // checks without a service, excluding deleted ones
+	aliased    []*catalog.Check         // caches aliasedNodeChecks; nil if outdated
 	watches    map[string]chan struct{} // by service ID, "" for the node; closed when its checks change
 	dirty      map[key]struct{}         // entries that may differ from the catalog
 	denied     map[key]denial           // entries that ACLs denied, until they are in sync
@@ -93,10 +94,11 @@ func (t *table) setProxy(s *service, proxy catalog.Proxy) {
 
 // putCheck adds or replaces a check. If inSync is set, the catalog already has the same row.
 func (t *table) putCheck(c *check, inSync bool) {
-	if old := t.checks[c.row.CheckID]; old != nil {
+	if old := t.check(c.row.CheckID); old != nil {
 		t.unlink(old)
-		t.checksChanged(old.row.ServiceID) // the check may move to another service
+		t.checkChanged(old) // the check may move to another service
 	}
+	t.checkChanged(c)
 	t.checks[c.row.CheckID] = c
 	if s := t.service(c.row.ServiceID); s != nil {
 		s.checks[c.row.CheckID] = c
@@ -218,6 +220,13 @@ func (t *table) watchChecks(service string) <-chan struct{} {
 	return w
 }
 
+// checkChanged notifies the aliases that a check counts for.
+func (t *table) checkChanged(c *check) {
+	if c.row.ServiceID != "" || !t.isLocalAlias(c) {
+		t.checksChanged(c.row.ServiceID)
+	}
+}
+
 // checksChanged notifies the watchers of a service's checks. Node checks (service "") affect every service.
 func (t *table) checksChanged(service string) {
 	if service == "" {
@@ -225,6 +234,7 @@ func (t *table) checksChanged(service string) {
 			close(w)
 		}
 		clear(t.watches)
+		t.aliased = nil
 		return
 	}
 	if w := t.watches[service]; w != nil {
