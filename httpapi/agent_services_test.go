@@ -50,6 +50,18 @@ func (r *fakeRegistry) Service(id string) (*catalog.Instance, <-chan struct{}) {
 	return r.services[id], r.changed
 }
 
+func (r *fakeRegistry) ServiceHealth(id, name string) (instances []*catalog.Instance, checks []*catalog.Check) {
+	for _, instance := range r.services {
+		if instance.ID == id || instance.Service == name {
+			instances = append(instances, instance)
+		}
+	}
+	for _, c := range r.checks {
+		checks = append(checks, c)
+	}
+	return instances, checks
+}
+
 func (r *fakeRegistry) AffectedServices(d *catalog.ServiceDefinition) ([]string, error) {
 	names := []string{d.Name}
 	if old := r.services[d.Identity()]; old != nil {

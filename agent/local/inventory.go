@@ -54,6 +54,31 @@ func (s *inventory) Service(id string) (row *catalog.Instance, changed <-chan st
 	return nil, nil
 }
 
+// ServiceHealth returns the service with an ID or, if that is empty, the services with a name. It also returns their checks and those
+// of the node. The rows are shared and must not be modified.
+func (s *inventory) ServiceHealth(id, name string) (rows []*catalog.Instance, checks []*catalog.Check) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ids := s.table.named[name]
+	if id != "" {
+		ids = map[string]bool{id: true}
+	}
+	for id := range ids {
+		if e := s.table.service(id); e != nil {
+			rows = append(rows, e.row)
+			checks = appendRows(checks, e.checks)
+		}
+	}
+	return rows, appendRows(checks, s.table.nodeChecks)
+}
+
+func appendRows(rows []*catalog.Check, checks map[string]*check) []*catalog.Check {
+	for _, c := range checks {
+		rows = append(rows, c.row)
+	}
+	return rows
+}
+
 // Checks returns the registered checks by ID. The rows are shared and must not be modified.
 func (s *inventory) Checks() map[string]*catalog.Check {
 	s.mu.Lock()

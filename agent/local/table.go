@@ -15,12 +15,13 @@ type table struct {
 	server     bool
 	services   map[string]*service
 	checks     map[string]*check
-	nodeChecks map[string]*check        // checks without a service, excluding deleted ones
-	aliased    []*catalog.Check         // caches aliasedNodeChecks; nil if outdated
-	watches    map[string]chan struct{} // by service ID, "" for the node; closed when its checks change
-	dirty      map[key]struct{}         // entries that may differ from the catalog
-	denied     map[key]denial           // entries that ACLs denied, until they are in sync
-	resynced   map[key]string           // checks whose denial requested a full sync, with their tokens; see mayLackService
+	nodeChecks map[string]*check          // checks without a service, excluding deleted ones
+	aliased    []*catalog.Check           // caches aliasedNodeChecks; nil if outdated
+	named      map[string]map[string]bool // IDs of the registered services, by name
+	watches    map[string]chan struct{}   // by service ID, "" for the node; closed when its checks change
+	dirty      map[key]struct{}           // entries that may differ from the catalog
+	denied     map[key]denial             // entries that ACLs denied, until they are in sync
+	resynced   map[key]string             // checks whose denial requested a full sync, with their tokens; see mayLackService
 	revision   uint64
 	registered chan struct{} // closed and replaced at each service registration
 
@@ -29,7 +30,7 @@ type table struct {
 
 func newTable(node *catalog.Node, server bool) *table {
 	return &table{
-		node: node, server: server,
+		node: node, server: server, named: map[string]map[string]bool{},
 		services: map[string]*service{}, checks: map[string]*check{}, nodeChecks: map[string]*check{}, dirty: map[key]struct{}{},
 		watches: map[string]chan struct{}{}, denied: map[key]denial{}, resynced: map[key]string{}, registered: make(chan struct{}),
 	}
@@ -61,12 +62,14 @@ func (t *table) putService(s *service) {
 		s.checks, s.lateTags, s.remote = old.checks, old.lateTags, old.remote
 		if !old.deleted {
 			s.builtin, s.withdrawn, s.serial = old.builtin, old.withdrawn, old.serial
+			t.unindex(old.row)
 		}
 		inSync = !s.newTags && t.inCatalog(k) && reflect.DeepEqual(old.row, s.row)
 		close(old.changed)
 	}
 	s.changed = make(chan struct{})
 	t.services[s.row.ID] = s
+	t.index(s.row)
 	close(t.registered)
 	t.registered = make(chan struct{})
 	t.markDirty(k, &s.entry)
@@ -80,6 +83,20 @@ func (t *table) putService(s *service) {
 			c.row = &row
 			t.markDirty(key{checkKind, row.CheckID}, &c.entry)
 		}
+	}
+}
+
+func (t *table) index(row *catalog.Instance) {
+	if t.named[row.Service] == nil {
+		t.named[row.Service] = map[string]bool{}
+	}
+	t.named[row.Service][row.ID] = true
+}
+
+func (t *table) unindex(row *catalog.Instance) {
+	delete(t.named[row.Service], row.ID)
+	if len(t.named[row.Service]) == 0 {
+		delete(t.named, row.Service)
 	}
 }
 
@@ -126,6 +143,7 @@ func (t *table) dropService(s *service) {
 		t.dropCheck(c)
 	}
 	s.deleted = true
+	t.unindex(s.row)
 	close(s.changed)
 	s.changed = make(chan struct{})
 	t.markDirty(key{serviceKind, s.row.ID}, &s.entry)

@@ -44,7 +44,7 @@ func (c *Combined) List(ctx context.Context, r Request, s Selection) (Listing, e
 	if err != nil {
 		return Listing{}, err
 	}
-	c.Local.addTo(all)
+	c.Local.addTo(all, s)
 	return all, nil
 }
 

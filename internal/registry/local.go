@@ -17,6 +17,8 @@ type LocalServices interface {
 	Services() map[string]*catalog.Instance
 	// Service returns an instance, or nil if it is not registered. The channel is closed when the instance changes or is removed.
 	Service(id string) (instance *catalog.Instance, changed <-chan struct{})
+	// ServiceHealth returns the instance with an ID or, if that is empty, those with a name, with their checks and the node's.
+	ServiceHealth(id, name string) ([]*catalog.Instance, []*catalog.Check)
 	// AffectedServices returns the services on which a registration needs write access: those that it adds, proxies, replaces or
 	// takes checks from. An empty name stands for the node.
 	AffectedServices(d *catalog.ServiceDefinition) ([]string, error)
@@ -52,17 +54,38 @@ type Local struct {
 	TrackBuiltinProxy func(id string) (done func())
 }
 
-// List implements Registry. It returns everything.
-func (l *Local) List(context.Context, Request, Selection) (Listing, error) {
+// List implements Registry.
+func (l *Local) List(_ context.Context, _ Request, s Selection) (Listing, error) {
 	all := newListing()
-	l.addTo(all)
+	l.addTo(all, s)
 	return all, nil
 }
 
-// addTo adds this agent's instances and checks to a listing. They replace instances with the same ID.
-func (l *Local) addTo(all Listing) {
-	maps.Copy(all.Services, l.Services.Services())
-	for _, c := range l.Checks.Checks() {
+// addTo adds this agent's selected instances and checks to a listing. They replace instances with the same ID.
+func (l *Local) addTo(all Listing, s Selection) {
+	if s.ServiceID != "" || s.Service != "" {
+		l.addHealth(all, s)
+		return
+	}
+	if !s.SkipInstances {
+		maps.Copy(all.Services, l.Services.Services())
+	}
+	if !s.SkipChecks {
+		for _, c := range l.Checks.Checks() {
+			all.addCheck(c)
+		}
+	}
+}
+
+// addHealth is addTo for one instance or service. Its cost does not depend on the other services.
+func (l *Local) addHealth(all Listing, s Selection) {
+	// An instance of another service also hides the cluster's instance with its ID.
+	maps.DeleteFunc(all.Services, func(id string, _ *catalog.Instance) bool { return l.instance(id) != nil })
+	instances, checks := l.Services.ServiceHealth(s.ServiceID, s.Service)
+	for _, instance := range instances {
+		all.Services[instance.ID] = instance
+	}
+	for _, c := range checks {
 		all.addCheck(c)
 	}
 }
