@@ -88,6 +88,16 @@ func (d serfDelegate) NotifyMsg(msg []byte) {
 	}
 }
 
+// LocalState implements memberlist.Delegate.
+func (d serfDelegate) LocalState(join bool) []byte {
+	state := d.Delegate.LocalState(join)
+	s, err := d.pool.running()
+	if err != nil {
+		return state
+	}
+	return withoutLeaving(state, s.Members())
+}
+
 // MergeRemoteState implements memberlist.Delegate.
 func (d serfDelegate) MergeRemoteState(state []byte, join bool) {
 	if join && len(d.pool.joining) > 0 { // only an outbound join skips events

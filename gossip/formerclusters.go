@@ -132,7 +132,7 @@ func (f FormerClusters) Return(ctx context.Context, server Member) error {
 func (f FormerClusters) restartAlone(ctx context.Context) error {
 	p := f.Pool
 	old := p.instance.Load()
-	err := old.serf.Leave()
+	err := p.leaveSerf(old)
 	if err == nil {
 		p.confirmLeave(ctx, old.serf)
 	}

@@ -1,14 +1,11 @@
 package gossip
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"strconv"
 	"time"
 
-	"github.com/hashicorp/go-msgpack/v2/codec"
-	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
 
 	"lictor/internal/foundation/retry"
@@ -57,17 +54,9 @@ func memberClock(s *serf.Serf) (uint64, error) {
 // sendLeaveIntent sends a member a leave intent for itself at the current Lamport time. It does not broadcast, because all
 // agents would then record an unreachable member as left instead of failed, and never reconnect to it.
 func sendLeaveIntent(s *serf.Serf, m serf.Member) error {
-	clock, err := memberClock(s)
+	intent, err := nextLeaveIntent(s, m.Name)
 	if err != nil {
 		return err
 	}
-	intent := struct {
-		LTime uint64
-		Node  string
-	}{clock, m.Name}
-	msg := bytes.NewBuffer([]byte{leaveIntentType})
-	if err := codec.NewEncoder(msg, &codec.MsgpackHandle{}).Encode(intent); err != nil {
-		return fmt.Errorf("encode leave intent: %w", err)
-	}
-	return s.Memberlist().SendReliable(&memberlist.Node{Name: m.Name, Addr: m.Addr, Port: m.Port}, msg.Bytes())
+	return s.Memberlist().SendReliable(nodeOf(m), intent)
 }

@@ -24,6 +24,9 @@ const (
 	// counts as overflowOverhead bytes more, which limits them to five. Serf's largest message, a query, has 1,024 bytes.
 	overflowBytes    = 1280
 	overflowOverhead = 200
+
+	// hastenedRounds is the number of extra gossip rounds in each gossip interval during Hasten.
+	hastenedRounds = 8
 )
 
 // RetransmitMultFor returns the default LAN retransmit multiplier for a number of live members. memberlist multiplies it by the
@@ -84,7 +87,7 @@ func (m *Manager) Run(ctx context.Context, s *serf.Serf, q Queues) {
 			q.SetRetransmitMult(mult)
 		}
 		if q.backlogged() {
-			m.sendOverflow(s, q)
+			m.sendRound(s, q, q.Intents, q.Queries, q.Events)
 			m.Wake()
 		}
 		if retry.Sleep(ctx, m.cfg.GossipInterval) != nil {
@@ -93,16 +96,24 @@ func (m *Manager) Run(ctx context.Context, s *serf.Serf, q Queues) {
 	}
 }
 
-// sendOverflow runs one gossip round with serf's messages only. Each queue has its own limit, so that the intents of a mass
-// join do not delay queries and user events.
-func (m *Manager) sendOverflow(s *serf.Serf, q Queues) {
+// Hasten runs extra gossip rounds with serf's intents, until ctx ends. A leave or force-leave waits for the last copy of its intent,
+// which the regular rounds alone send after up to eight gossip intervals.
+func (m *Manager) Hasten(ctx context.Context, s *serf.Serf, q Queues) {
+	for retry.Sleep(ctx, m.cfg.GossipInterval/hastenedRounds) == nil {
+		m.sendRound(s, q, q.Intents)
+	}
+}
+
+// sendRound runs one gossip round with the messages of some of serf's queues only. Each queue has its own limit, so that the
+// intents of a mass join do not delay queries and user events.
+func (m *Manager) sendRound(s *serf.Serf, q Queues, from ...*memberlist.TransmitLimitedQueue) {
 	for range m.cfg.GossipNodes {
 		peer, ok := m.cfg.Members.RandomPeer(m.cfg.Self)
 		if !ok {
 			return
 		}
 		to := &memberlist.Node{Name: peer.Name, Addr: peer.Addr, Port: peer.Port, PMax: peer.ProtocolMax}
-		for _, queue := range []*memberlist.TransmitLimitedQueue{q.Intents, q.Queries, q.Events} {
+		for _, queue := range from {
 			msgs := queue.GetBroadcasts(overflowOverhead, overflowBytes)
 			q.AdvanceIDs()
 			for _, msg := range msgs {
