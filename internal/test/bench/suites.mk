@@ -22,6 +22,8 @@ bench-k8s: build build-k8s ## time the first sync of 1,000 Kubernetes Services w
 	LICTOR='$(abspath $(BIN))' LICTOR_K8S_BINARY='$(abspath bin/lictor-k8s)' $(GO) test -C cmd/lictor-k8s -run '^$$' -bench . -benchtime 1x ./catalogsync
 bench-latency: build ## time writes, locks, registrations and their first DNS answers with 5 ms per fsync and 1.5 ms per round trip: 30 s; VS=PATH runs a second build beside it; needs Linux 5.19, iproute2 and TUN devices
 	LATENCY_VS='$(if $(VS),$(abspath $(VS)))' $(GO_TEST) -run '^$$' -tags $(TAGS),bench -bench Latency -benchtime 1x -exec 'unshare --map-root-user --net --mount' ./internal/test/bench/latency
+bench-local: build ## time a graceful stop until DNS follows, a force-leave, and an agent's own health endpoint beside 2,000 services: two minutes; VS=PATH adds a second binary; Linux only
+	$(GO) run ./internal/test/bench -bin $(BIN) -run '^(leave|agent-health)$$' -vs '$(VS)' -rounds $(or $(ROUNDS),1)
 bench-memory: build ## check the peak memory of deletes, restores, restarts and a follower's catch-up; needs Linux, and 2 GiB of disk space
 	$(GO_TEST) -v -run '^$$' -tags $(TAGS),e2e -bench Memory -benchtime 1x -timeout 30m ./internal/test/e2e/crash
 bench-paired: build ## compare with the build VS=PATH on the production workload, in short turns; tune with RUN, CLIENTS, TURNS, ROUNDS and HTTP2=1; Linux only
