@@ -120,6 +120,7 @@ func startFromFiles(t *testing.T, o config.Options) *testAgent {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.log.flush = s.logs.Flush
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -38,8 +38,9 @@ type testAgent struct {
 
 // logBuffer collects log output. It is safe for concurrent use.
 type logBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
+	mu    sync.Mutex
+	text  bytes.Buffer
+	flush func() // waits for the lines that a busy machine has delayed; may be nil
 }
 
 func (r *logBuffer) Write(p []byte) (int, error) {
@@ -49,6 +50,9 @@ func (r *logBuffer) Write(p []byte) (int, error) {
 }
 
 func (r *logBuffer) String() string {
+	if r.flush != nil {
+		r.flush()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.text.String()
@@ -83,6 +87,9 @@ func newTestAgent(t testing.TB, hcl ...string) (*testAgent, error) {
 		defer s.mu.Unlock()
 		return config.Load(config.Options{Fragments: s.hcl})
 	}})
+	if err == nil {
+		s.log.flush = s.logs.Flush
+	}
 	return s, err
 }
 

@@ -3,11 +3,10 @@ package raftstore
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"lictor/internal/foundation/logmutex"
 )
 
 const (
@@ -55,7 +54,7 @@ func (c *catchUp) failure(first uint64, address string) error {
 type catchUps struct {
 	node *Node
 
-	mu   logmutex.Mutex // guards byID and its values
+	mu   sync.Mutex // guards byID and its values
 	byID map[raft.ServerID]*catchUp
 }
 
@@ -125,7 +124,7 @@ func (s *catchUps) expire(first uint64) bool {
 	for id, c := range s.byID {
 		if err := c.failure(first, s.node.peers.address(id, "")); err != nil {
 			if s.leads(c) {
-				s.mu.LogLater(s.node.Log.Warn, "stopped retaining the Raft log for a follower, which may need another snapshot", "follower", id, "reason", err)
+				s.node.Log.Warn("stopped retaining the Raft log for a follower, which may need another snapshot", "follower", id, "reason", err)
 			}
 			c.cancel(err)
 			delete(s.byID, id)

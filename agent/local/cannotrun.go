@@ -23,7 +23,7 @@ func (l loader) markCannotRun(c *check, cause error) {
 	row.Output = checkrule.StoredOutput(fmt.Sprintf("The check cannot run: %v. %s", cause, remedy), l.settings.DiscardCheckOutput)
 	c.row, c.resumed = &row, resumption{}
 	c.cannotRun, c.hasResult, c.failed = true, true, true
-	l.mu.LogLater(l.Log.Warn, "persisted check cannot run, and stays critical", "check", row.CheckID, "service", row.ServiceID, "error", cause)
+	l.Log.Warn("persisted check cannot run, and stays critical", "check", row.CheckID, "service", row.ServiceID, "error", cause)
 }
 
 // restoreDamaged adds a critical check in place of one whose file is quarantined. The substitute has no type. The caller holds the ID locks.

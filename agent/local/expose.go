@@ -87,7 +87,7 @@ func (x *exposer) update(id string, old exposure) *check {
 		}
 	}
 	if next.proxyID != "" && next.path.ListenerPort == 0 {
-		x.mu.LogLater(x.Log.Error, "cannot expose check: no free port between ports.expose_min_port and ports.expose_max_port", "check", id)
+		x.Log.Error("cannot expose check: no free port between ports.expose_min_port and ports.expose_max_port", "check", id)
 	}
 	c := x.table.check(id)
 	if c != nil {

@@ -2,9 +2,9 @@ package local
 
 import (
 	"context"
+	"sync"
 
 	"lictor/catalog"
-	"lictor/internal/foundation/logmutex"
 	"lictor/internal/foundation/retry"
 )
 
@@ -14,7 +14,7 @@ type inventory struct {
 	lifetime context.Context // ends at Stop
 	startup  *startup        // nil once New has returned
 
-	mu       logmutex.Mutex // guards the next two fields and the table's entries; never held during I/O
+	mu       sync.Mutex // guards the next two fields and the table's entries; never held during I/O
 	table    *table
 	settings Settings
 

@@ -33,7 +33,7 @@ func (s *reaper) Reap(serviceID, checkID string) {
 		if time.Since(c.registered) < checkrule.DeregisterDelay(c.def.DeregisterCriticalServiceAfter, s.Health.DeregisterMin) {
 			return nil // registered again while this call waited for the locks
 		}
-		s.mu.LogLater(s.Log.Info, "deregistering service: check exceeded deregister_critical_service_after",
+		s.Log.Info("deregistering service: check exceeded deregister_critical_service_after",
 			"service", serviceID, "check", checkID, "after", c.def.DeregisterCriticalServiceAfter.String())
 		return s.dropService(serviceID, fx)
 	}

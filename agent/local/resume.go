@@ -144,7 +144,7 @@ func (s *syncer) adoptResults(remote []*catalog.Check) {
 			c.resumed.WasHealthy = false
 			s.adoptResult(c, row)
 			if err := s.supervisor.runCheck(c, 0); err != nil { // the runner must continue from the adopted status
-				s.mu.LogLater(s.Log.Error, "failed to restart check", "check", c.def.ID, "error", err)
+				s.Log.Error("failed to restart check", "check", c.def.ID, "error", err)
 			}
 		case c.resumed.pending && row.Status == c.row.Status:
 			s.adoptResult(c, row)

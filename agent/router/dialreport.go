@@ -14,9 +14,8 @@ import (
 type dialReporter struct {
 	problems *problem.Tracker
 
-	mu       sync.Mutex            // guards the fields below. ServerList.rank takes it, so nothing may log under it
+	mu       sync.Mutex            // guards subjects, and is held during reports so that none follows a removal
 	subjects map[rpc.Target]string // of the listed servers
-	removed  []func()              // ends the problems of servers that are no longer listed, until the next endRemoved
 }
 
 func (d *dialReporter) add(t rpc.Target, name string) {
@@ -30,49 +29,27 @@ func (d *dialReporter) add(t rpc.Target, name string) {
 	}
 }
 
-// remove stops the reports about a server. The caller must call endRemoved once it holds no lock.
+// remove stops the reports about a server, and ends its problem.
 func (d *dialReporter) remove(t rpc.Target) {
 	if d == nil {
 		return
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	subject := d.subjects[t]
-	d.removed = append(d.removed, func() { d.problems.Report(dialProblem(t), subject, nil) })
+	d.problems.Report(dialProblem(t), d.subjects[t], nil)
 	delete(d.subjects, t)
-}
-
-// endRemoved ends the problems of the removed servers, which may write to the log.
-func (d *dialReporter) endRemoved() {
-	if d == nil {
-		return
-	}
-	d.mu.Lock()
-	removed := d.removed
-	d.removed = nil
-	d.mu.Unlock()
-	for _, end := range removed {
-		end()
-	}
 }
 
 // report takes the result of an attempt to connect.
 func (d *dialReporter) report(t rpc.Target, err error) {
-	subject, listed := d.subject(t)
-	if !listed {
+	if d == nil {
 		return
 	}
-	d.problems.Report(dialProblem(t), subject, ExplainDialError(err))
-	if _, listed := d.subject(t); !listed { // its removal may have come before the report
-		d.problems.Report(dialProblem(t), subject, nil)
-	}
-}
-
-func (d *dialReporter) subject(t rpc.Target) (_ string, listed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	subject, listed := d.subjects[t]
-	return subject, listed
+	if subject, listed := d.subjects[t]; listed {
+		d.problems.Report(dialProblem(t), subject, ExplainDialError(err))
+	}
 }
 
 func dialProblem(t rpc.Target) problem.Code {

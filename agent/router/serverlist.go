@@ -75,7 +75,6 @@ func newServerList(self string, distance func(name string) time.Duration) *Serve
 
 // Set replaces the list from a pool's members and returns the removed servers.
 func (r *ServerList) Set(members []gossip.Member) (removed []rpc.Target) {
-	defer r.dials.endRemoved()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before := maps.Clone(r.alive)
@@ -93,7 +92,6 @@ func (r *ServerList) Set(members []gossip.Member) (removed []rpc.Target) {
 // Update applies a gossip event and returns the removed servers.
 func (r *ServerList) Update(e gossip.Event) (removed []rpc.Target) {
 	m, present := e.Member, e.Type == gossip.MemberJoin || e.Type == gossip.MemberUpdate
-	defer r.dials.endRemoved()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, listed := r.alive[m.Name]; !listed && !r.lictor[m.Name] && !m.IsServer() {

@@ -11,11 +11,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 
 	"lictor/agent/config"
 	"lictor/internal/foundation/atrest"
-	"lictor/internal/foundation/logmutex"
 	"lictor/internal/foundation/sys/atomicfile"
 	"lictor/internal/rpc"
 )
@@ -28,7 +28,7 @@ type Store struct {
 	log     *slog.Logger
 	legacy  bool // the file has legacyRecovery, which is kept up to date for a rollback
 
-	mu         logmutex.Mutex    // guards the fields below and writes to current
+	mu         sync.Mutex        // guards the fields below and writes to current
 	fromConfig map[string]string // by token name
 	fromAPI    map[string]string // by token name
 	enrolled   map[string]string // by token name
@@ -108,7 +108,7 @@ func (s *Store) Configure(t *config.Tokens) {
 	})
 	for name, value := range s.fromAPI {
 		if configured := s.fromConfig[name]; configured != "" && configured != value {
-			s.mu.LogLater(s.log.Warn, "configured token is overridden by one set through the API; change it with lictor acl set-agent-token", "token", name)
+			s.log.Warn("configured token is overridden by one set through the API; change it with lictor acl set-agent-token", "token", name)
 		}
 	}
 	s.publish()

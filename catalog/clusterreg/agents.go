@@ -3,8 +3,6 @@ package clusterreg
 import (
 	"log/slog"
 	"time"
-
-	"lictor/internal/foundation/logmutex"
 )
 
 const (
@@ -28,7 +26,6 @@ type Member struct {
 
 // agents is what the leader knows about the agents that take heartbeats. TTLs.mu guards it, and its times are those of the queue.
 type agents struct {
-	mu     *logmutex.Mutex // TTLs.mu
 	log    *slog.Logger
 	byName map[string]*agent // bounded by the gossip pool
 
@@ -81,7 +78,7 @@ func (s *agents) report(r *Report, now time.Time) {
 	case a == nil:
 		return
 	case a.lost:
-		s.mu.LogLater(s.log.Info, "an agent forwards heartbeats again", "node", a.Name)
+		s.log.Info("an agent forwards heartbeats again", "node", a.Name)
 		a.lost, a.returned = false, now
 	case a.epoch != 0 && a.epoch != r.Epoch:
 		s.recordLoss(now)
@@ -136,7 +133,7 @@ func (s *agents) lose(a *agent) {
 	}
 	a.lost = true
 	s.recordLoss(a.reported)
-	s.mu.LogLater(s.log.Warn, "extended the TTLs of cluster registrations, because an agent stopped forwarding heartbeats", "node", a.Name)
+	s.log.Warn("extended the TTLs of cluster registrations, because an agent stopped forwarding heartbeats", "node", a.Name)
 }
 
 // recordLoss records that an agent began to lose heartbeats at a time.

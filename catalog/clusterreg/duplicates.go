@@ -6,11 +6,11 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"lictor/catalog"
 	"lictor/internal/acl"
-	"lictor/internal/foundation/logmutex"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -29,7 +29,7 @@ type Duplicates struct {
 	DB     *state.DB
 	Logger *slog.Logger
 
-	mu     logmutex.Mutex               // guards checks and its entries
+	mu     sync.Mutex                   // guards checks and its entries
 	checks map[string]*heartbeatHistory // by key; nil unless Run is active
 }
 
@@ -107,7 +107,7 @@ func (d *Duplicates) refused(tx *state.Tx, holder *catalog.Instance, address str
 		}
 	}
 	if opened {
-		d.mu.LogLater(d.Logger.Warn, "refused a cluster registration whose service ID is in use at another address: give each instance its own ID",
+		d.Logger.Warn("refused a cluster registration whose service ID is in use at another address: give each instance its own ID",
 			"service", holder.Service, "id", holder.ID, "holder", holder.Address, "refused", address)
 	}
 }

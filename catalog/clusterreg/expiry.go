@@ -31,7 +31,7 @@ func (t *TTLs) Run(ctx context.Context) {
 func (t *TTLs) reset(timers map[string]*timer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.timers, t.sources, t.agents, t.membersRead = timers, sources{}, agents{mu: &t.mu, log: t.Logger}, time.Time{}
+	t.timers, t.sources, t.agents, t.membersRead = timers, sources{}, agents{log: t.Logger}, time.Time{}
 }
 
 // load implements expiry.Hooks.Load. It also finds the definitions that were removed, or replaced by a snapshot restore.
@@ -100,7 +100,7 @@ func (t *TTLs) confirm(ctx context.Context) error {
 		return nil
 	}
 	if time.Since(t.agentsSeen) > lostAfter && t.warnings.Allow("no agents") {
-		t.mu.LogLater(t.Logger.Warn, "no agent with cluster_registration reaches the leader: TTL checks keep their status until one does")
+		t.Logger.Warn("no agent with cluster_registration reaches the leader: TTL checks keep their status until one does")
 	}
 	return errNoAgents
 }

@@ -92,7 +92,7 @@ func (t *TTLs) checkCountdown(e *timer, now time.Time) {
 	}
 	e.keepUntil = now.Add(recheckInterval + outageGrace + e.ttl())
 	if t.warnings.Allow("postponed") {
-		t.mu.LogLater(t.Logger.Warn, "postponed the deregistration of critical services, because their agents or their load balancer may be down",
+		t.Logger.Warn("postponed the deregistration of critical services, because their agents or their load balancer may be down",
 			"check", e.def.CheckID)
 	}
 }

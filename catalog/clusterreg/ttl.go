@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"lictor/catalog"
 	"lictor/catalog/checkrule"
 	"lictor/internal/acl"
 	"lictor/internal/expiry"
-	"lictor/internal/foundation/logmutex"
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
@@ -42,7 +42,7 @@ type TTLs struct {
 	warnings            *ratelimit.Throttle
 	queue               *expiry.Queue
 
-	mu          logmutex.Mutex    // guards the fields below and the timers; taken before the queue's lock, and never held during a Raft write
+	mu          sync.Mutex        // guards the fields below and the timers; taken before the queue's lock, and never held during a Raft write
 	timers      map[string]*timer // one for each TTL definition, by key; nil unless Run is active
 	sources     sources
 	agents      agents

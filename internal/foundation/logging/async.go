@@ -39,8 +39,8 @@ func (w *AsyncWriter) Close() error {
 	return errors.New("timed out writing the last log lines")
 }
 
-// Guard returns a writer that waits for each write to out, as a log call does: once one has taken a second, it queues its input
-// until out has caught up. It never fails, is safe for concurrent use, and need not be closed.
+// Guard returns a writer that waits up to a second for each write to out, because the process may exit after any of them. After
+// a timeout, it queues its input until out has caught up. It never fails, is safe for concurrent use, and need not be closed.
 func Guard(out io.Writer) io.Writer {
 	return guarded{newQueue(queueConfig{to: stream{out: out}, waits: true, dropped: func(int) {}})}
 }
@@ -48,7 +48,8 @@ func Guard(out io.Writer) io.Writer {
 type guarded struct{ queue *queue }
 
 func (g guarded) Write(text []byte) (int, error) {
-	g.queue.await(g.queue.add(slog.LevelInfo, text, false))
+	line := g.queue.add(slog.LevelInfo, text, false)
+	g.queue.await(line, time.Now().Add(stallTimeout))
 	return len(text), nil
 }
 

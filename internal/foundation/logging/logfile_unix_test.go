@@ -86,7 +86,7 @@ func TestLogFileThatHangsAtStartup(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a.log")
 	must(t, syscall.Mkfifo(path, 0o600), logging.TryFile(path))
 	l := open(t, logging.Config{File: path})
-	l.Slog().Info("queued")
+	l.Logger.Slog().Info("queued")
 	reader, err := os.Open(path)
 	must(t, err)
 	defer reader.Close()

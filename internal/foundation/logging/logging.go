@@ -1,9 +1,9 @@
 // Package logging provides log/slog handlers for Consul's text and JSON formats. It writes to standard output, a
 // rotating file, syslog and live subscribers, each subscriber with its own level.
 //
-// Each output has its own queue. A log call waits until standard output and the file have its line, so that a crash loses nothing.
-// Once a write has taken a second, calls stop waiting for that output until it has caught up. A full queue drops lines, and the
-// log later gives their number. Calls never wait for syslog or for subscribers.
+// Each output has its own queue. A log call waits up to 5 ms until standard output and the file have its line, so that a crash
+// loses nothing. After a timeout, calls stop waiting for that output until it has caught up, so it is safe to log under a lock.
+// A full queue drops lines, and the log later gives their number. Calls never wait for syslog or for subscribers.
 package logging
 
 import (
@@ -132,7 +132,8 @@ func (l *Logger) Level() slog.Level { return slog.Level(l.level.Load()) }
 // Print writes text to Output only, at any level and without formatting. It waits as a log call does.
 func (l *Logger) Print(text string) {
 	if o := l.currentOutputs()[streamOutput]; o != nil {
-		o.queue.await(o.queue.add(slog.LevelInfo, []byte(text), false))
+		line := o.queue.add(slog.LevelInfo, []byte(text), false)
+		o.queue.await(line, time.Now().Add(maxWait))
 	}
 }
 
@@ -212,9 +213,10 @@ func (l *Logger) writeOutputs(level slog.Level, f *formatted, reporter *output) 
 		}
 	}
 	l.mu.Unlock()
+	deadline := time.Now().Add(maxWait)
 	for i, o := range outputs {
 		if o != nil && reporter == nil {
-			o.queue.await(numbers[i])
+			o.queue.await(numbers[i], deadline)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package logging_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,7 +23,32 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func open(t testing.TB, cfg logging.Config) *logging.Logger {
+// A flushingLogger waits for each line, even on a busy machine, so that a test can read it at once.
+type flushingLogger struct{ *logging.Logger }
+
+func (l flushingLogger) Slog() *slog.Logger {
+	return slog.New(flushingHandler{l.Logger.Slog().Handler(), l.Logger})
+}
+
+type flushingHandler struct {
+	slog.Handler
+	logger *logging.Logger
+}
+
+func (h flushingHandler) Handle(ctx context.Context, r slog.Record) error {
+	defer h.logger.Flush()
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h flushingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return flushingHandler{h.Handler.WithAttrs(attrs), h.logger}
+}
+
+func (h flushingHandler) WithGroup(name string) slog.Handler {
+	return flushingHandler{h.Handler.WithGroup(name), h.logger}
+}
+
+func open(t testing.TB, cfg logging.Config) flushingLogger {
 	t.Helper()
 	l, err := logging.New(cfg)
 	if err != nil {
@@ -33,7 +59,7 @@ func open(t testing.TB, cfg logging.Config) *logging.Logger {
 			t.Error(err)
 		}
 	})
-	return l
+	return flushingLogger{l}
 }
 
 // timestampPattern matches the timestamp in both formats.
@@ -184,6 +210,7 @@ func FuzzStandardLines(f *testing.F) {
 		if err != nil || n != len(line) {
 			t.Errorf("wrote %d of %d: %v", n, len(line), err)
 		}
+		l.Flush()
 		if got := out.Bytes(); bytes.Count(got, []byte("\n")) != 1 || bytes.ContainsAny(got, "\x1b\r") {
 			t.Errorf("one line became %q", got)
 		}
@@ -264,7 +291,7 @@ func standardKeys(record map[string]any) map[string]any {
 }
 
 func BenchmarkFiltered(b *testing.B) {
-	log := open(b, logging.Config{Output: io.Discard}).Slog()
+	log := open(b, logging.Config{Output: io.Discard}).Logger.Slog()
 	b.ReportAllocs()
 	for b.Loop() {
 		log.Debug("x", "n", 1)
@@ -272,7 +299,7 @@ func BenchmarkFiltered(b *testing.B) {
 }
 
 func BenchmarkText(b *testing.B) {
-	log := open(b, logging.Config{Output: io.Discard}).Slog().With(logging.Module, "agent.http")
+	log := open(b, logging.Config{Output: io.Discard}).Logger.Slog().With(logging.Module, "agent.http")
 	b.ReportAllocs()
 	for b.Loop() {
 		log.Info("request finished", "method", "GET", "url", "/v1/kv/a", "n", 1)

@@ -4,15 +4,20 @@ import (
 	"bytes"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 const (
+	// maxWait is how long a log call waits for its line, in total over all outputs. Callers may hold locks that requests need.
+	maxWait = 5 * time.Millisecond
 	// queueBytes limits the lines that wait for a destination. As much again can be in a write.
 	queueBytes = 1 << 20
+	// burstBytes replaces queueBytes in a queue whose callers wait. Beyond queueBytes, a working destination slows them down.
+	burstBytes = 8 << 20
 	// idleBytes limits the buffers that an empty queue retains.
 	idleBytes = 64 << 10
-	// stallTimeout is how long a write may take before callers stop waiting for their lines.
+	// stallTimeout is how long a write may take before its destination is reported as blocked.
 	stallTimeout = time.Second
 )
 
@@ -25,15 +30,14 @@ type destination interface {
 // queueConfig configures a queue. No function is called with the queue's mutex held.
 type queueConfig struct {
 	to      destination
-	waits   bool          // callers wait for their lines, unless the queue is stalled
+	waits   bool          // callers wait for their lines: see await
 	pause   time.Duration // if positive, all lines of this period become one write
 	dropped func(lines int)
-	onStall func() // may be nil
+	onStall func() // runs when a write has taken stallTimeout; may be nil
 	onBatch func() // runs after each batch of writes; may be nil
 }
 
-// A queue writes lines in order, on a goroutine that ends whenever none are left. It is stalled from the time that a write has
-// taken stallTimeout until it is empty.
+// A queue writes lines in order, on a goroutine that ends whenever none are left.
 type queue struct {
 	queueConfig
 	start   func()      // run, bound once so that starting it does not allocate
@@ -41,14 +45,17 @@ type queue struct {
 	writing batch       // belongs to the goroutine, as does midLine
 	midLine bool        // a failed write left part of a line
 
+	finished atomic.Uint64 // writes that have returned
+
 	// mu guards the rest.
 	mu          sync.Mutex
 	changed     sync.Cond
 	pending     batch
 	added, done uint64 // numbers of the last line that was queued, and that was written or failed
 	running     bool
-	stalled     bool
-	abandoned   bool // a drain timed out, and the queue has not been empty since
+	behind      bool   // a caller's wait timed out, and the queue has not been empty since
+	hungWrite   uint64 // number of the last write that outlasted a caller's whole wait
+	abandoned   bool   // a drain timed out, and the queue has not been empty since
 	closed      bool
 	closeErr    error
 }
@@ -73,11 +80,11 @@ func newQueue(c queueConfig) *queue {
 }
 
 // add queues a copy of a line and returns its number for await. It never blocks. It drops the line if the queue is closed or,
-// unless force is set, full. A line whose caller will wait always fits, because each caller has only one.
+// unless force is set, full.
 func (q *queue) add(level slog.Level, line []byte, force bool) uint64 {
 	q.mu.Lock()
 	p := &q.pending
-	if fits := force || (q.waits && !q.stalled) || len(p.text)+len(line) <= queueBytes; !fits || q.closed {
+	if q.closed || !(force || q.fits(line)) {
 		q.mu.Unlock()
 		q.dropped(countLines(line))
 		return 0
@@ -93,6 +100,15 @@ func (q *queue) add(level slog.Level, line []byte, force bool) uint64 {
 	return q.added
 }
 
+// fits reports whether there is room for a line. The caller must hold mu.
+func (q *queue) fits(line []byte) bool {
+	size := len(q.pending.text) + len(line)
+	if !q.waits {
+		return size <= queueBytes
+	}
+	return !q.behind || size <= burstBytes // callers that wait have only one line each
+}
+
 // wake starts the goroutine unless it is running. The caller must hold mu.
 func (q *queue) wake() {
 	if !q.running {
@@ -101,25 +117,44 @@ func (q *queue) wake() {
 	}
 }
 
-// await returns when a line has been written or the queue is stalled, or at once if the queue's callers do not wait.
-func (q *queue) await(line uint64) {
+// await waits until a line has been written, or until the deadline. After one caller's timeout, the others do not wait until the
+// queue is empty again, unless a burst is filling it while the destination accepts writes.
+func (q *queue) await(line uint64, deadline time.Time) {
 	if !q.waits {
 		return
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for q.done < line && !q.stalled {
+	write := q.finished.Load() + 1
+	inBurst := len(q.pending.text) > queueBytes && write != q.hungWrite
+	if q.behind && !inBurst {
+		return
+	}
+	q.waitWhile(func() bool { return q.done < line }, deadline)
+	if q.done >= line {
+		return
+	}
+	q.behind = true
+	if q.finished.Load() < write {
+		q.hungWrite = write
+	}
+}
+
+// waitWhile waits until busy returns false, or until the deadline. The caller must hold mu.
+func (q *queue) waitWhile(busy func() bool, deadline time.Time) {
+	timer := time.AfterFunc(time.Until(deadline), func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.changed.Broadcast()
+	})
+	defer timer.Stop()
+	for busy() && time.Now().Before(deadline) {
 		q.changed.Wait()
 	}
 }
 
 func (q *queue) stall() {
-	q.mu.Lock()
-	begins := q.running && !q.stalled
-	q.stalled = q.running
-	q.changed.Broadcast()
-	q.mu.Unlock()
-	if begins && q.onStall != nil {
+	if q.onStall != nil {
 		q.onStall()
 	}
 }
@@ -145,7 +180,7 @@ func (q *queue) run() {
 	if cap(q.writing.text)+cap(q.pending.text) > idleBytes {
 		q.writing, q.pending = batch{}, batch{}
 	}
-	q.running, q.stalled, q.abandoned = false, false, false
+	q.running, q.behind, q.abandoned = false, false, false
 	q.changed.Broadcast()
 }
 
@@ -154,6 +189,7 @@ func (q *queue) writeBatch() {
 	for _, w := range q.writing.writes {
 		q.slow.Reset(stallTimeout)
 		q.write(w.level, q.writing.text[begin:w.end])
+		q.finished.Add(1)
 		begin = w.end
 	}
 	q.slow.Stop()
@@ -195,17 +231,9 @@ func (q *queue) close() {
 func (q *queue) drain(deadline time.Time) (bool, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	timer := time.AfterFunc(time.Until(deadline), func() {
-		q.mu.Lock()
-		defer q.mu.Unlock()
-		q.changed.Broadcast()
-	})
-	defer timer.Stop()
 	last := q.added
 	busy := func() bool { return q.running && (q.closed || q.done < last) }
-	for busy() && !q.abandoned && time.Now().Before(deadline) {
-		q.changed.Wait()
-	}
+	q.waitWhile(func() bool { return busy() && !q.abandoned }, deadline)
 	q.abandoned = busy()
 	return !q.abandoned, q.closeErr
 }

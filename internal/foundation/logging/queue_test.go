@@ -100,19 +100,20 @@ func wantDuration(t *testing.T, want time.Duration, do func()) {
 	}
 }
 
-func TestCallsWaitUntilAWriteHasTakenASecond(t *testing.T) {
+func TestOnlyTheFirstCallWaitsForABlockedOutput(t *testing.T) {
 	withPipes(t, func(t *testing.T, l *Logger, stdout, file pipe) {
 		for range 2 { // the second time, the output has caught up
 			stdout.hold()
-			time.AfterFunc(900*time.Millisecond, stdout.release)
-			wantDuration(t, 900*time.Millisecond, func() { l.Slog().Info("slow") })
+			time.AfterFunc(maxWait/2, stdout.release)
+			wantDuration(t, maxWait/2, func() { l.Slog().Info("slow") })
 
 			stdout.hold()
-			wantDuration(t, time.Second, func() { l.Slog().Info("first") })
+			wantDuration(t, maxWait, func() { l.Slog().Info("first") })
 			wantDuration(t, 0, func() {
 				l.Print("banner\n")
 				l.Slog().Info("second")
 			})
+			time.Sleep(stallTimeout)
 			if got := file.text(); !strings.Contains(got, "second\n") || strings.Count(got, "output=stdout") != 1 || strings.Contains(got, "banner") {
 				t.Errorf("the other output has %q", got)
 			}
@@ -124,11 +125,11 @@ func TestCallsWaitUntilAWriteHasTakenASecond(t *testing.T) {
 	})
 }
 
-func TestHungOutputsDelayAllCallersByOneSecondInTotal(t *testing.T) {
+func TestHungOutputsDelayAllCallersByOneWaitInTotal(t *testing.T) {
 	withPipes(t, func(t *testing.T, l *Logger, stdout, file pipe) {
 		stdout.hold()
 		file.hold()
-		wantDuration(t, time.Second, func() {
+		wantDuration(t, maxWait, func() {
 			var callers sync.WaitGroup
 			for range 10 {
 				callers.Go(func() { l.Slog().Info("line") })
@@ -146,22 +147,25 @@ func TestHungOutputsDelayAllCallersByOneSecondInTotal(t *testing.T) {
 func TestOnlyAFullQueueDropsLinesAndAllAreCounted(t *testing.T) {
 	withPipes(t, func(t *testing.T, l *Logger, stdout, file pipe) {
 		l.SetLevel(slog.LevelError)
-		huge := strings.Repeat("x", 2*queueBytes)
+		huge := strings.Repeat("x", 2*burstBytes)
 		if l.Slog().Error(huge); !strings.Contains(stdout.text(), huge) {
 			t.Error("a working output lost a line that is larger than its queue")
 		}
 		stdout.hold()
-		const sent = 30_000
-		for range sent {
-			l.Slog().Error("line")
-		}
+		const sent = 3000
+		line := strings.Repeat("y", 4096)
+		wantDuration(t, maxWait, func() {
+			for range sent {
+				l.Slog().Error(line)
+			}
+		})
 		stdout.release()
-		written := strings.Count(stdout.text(), "agent: line\n")
+		written := strings.Count(stdout.text(), "y\n")
 		notice := fmt.Sprintf("not accepting writes: lines=%d output=stdout\n", sent-written)
-		if size := len(stdout.lines[1]); written != queueBytes/size+1 || !strings.HasSuffix(stdout.text(), notice) {
+		if size := len(stdout.lines[1]); written != burstBytes/size+1 || !strings.HasSuffix(stdout.text(), notice) {
 			t.Errorf("wrote %d lines of %d bytes, and then %q", written, size, stdout.lines[len(stdout.lines)-1])
 		}
-		if got := file.text(); strings.Count(got, "agent: line\n") != sent || !strings.HasSuffix(got, notice) {
+		if got := file.text(); strings.Count(got, "y\n") != sent || !strings.HasSuffix(got, notice) {
 			t.Error("the other output lacks lines")
 		}
 		if q := l.outputs[streamOutput].queue; cap(q.pending.text)+cap(q.writing.text) > idleBytes {
@@ -189,6 +193,40 @@ type slowWriter func()
 func (w slowWriter) Write(text []byte) (int, error) {
 	w()
 	return len(text), nil
+}
+
+func TestBurstToASlowOutputLosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		written := 0
+		l, err := New(Config{Output: slowWriter(func() {
+			if written == 0 {
+				time.Sleep(100 * time.Millisecond)
+			}
+			time.Sleep(time.Millisecond)
+			written++
+		})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		line := strings.Repeat("x", 16<<10)
+		sent := 0
+		send := func(bytes int) {
+			for range bytes / len(line) {
+				start := time.Now()
+				l.Slog().Info(line)
+				sent++
+				if waited := time.Since(start); waited > maxWait {
+					t.Fatalf("line %d waited %s", sent, waited)
+				}
+			}
+		}
+		wantDuration(t, maxWait, func() { send(2 * queueBytes) })
+		time.Sleep(100 * time.Millisecond)
+		send(2 * burstBytes)
+		if err := l.Close(); err != nil || written != sent {
+			t.Errorf("wrote %d of %d lines: %v", written, sent, err)
+		}
+	})
 }
 
 func TestFlushDoesNotWaitForLaterLines(t *testing.T) {
