@@ -60,9 +60,8 @@ type addressMonitor struct {
 	log      *slog.Logger
 	watched  []netip.Addr // the advertise address, then the bind addresses
 	members  func() []gossip.Member
-	assigned map[netip.Addr]bool // watched addresses that the host has had, which excludes NAT addresses
-	fallback bool                // loopback is advertised by default, and the host has had no other address
-	logged   time.Time
+	assigned map[netip.Addr]bool   // watched addresses that the host has had, which excludes NAT addresses
+	fallback bool                  // loopback is advertised by default, and the host has had no other address
 	problem  atomic.Pointer[error] // for readiness, which must not depend on the tracker
 	tracker  *problem.Tracker
 }
@@ -118,21 +117,14 @@ func (m *addressMonitor) err() error {
 	return nil
 }
 
-// observe updates and logs the problem, given the host's current addresses.
+// observe updates and reports the problem, given the host's current addresses.
 func (m *addressMonitor) observe(host []netip.Addr) {
 	if i := slices.IndexFunc(host, netip.Addr.IsGlobalUnicast); m.fallback && i >= 0 {
 		m.fallback = false
 		m.log.Warn("this agent advertises loopback although the host has a routable address: set advertise_addr and restart it before other hosts join",
 			"address", host[i])
 	}
-	before, now := m.err(), m.check(host)
-	switch {
-	case now != nil && (before == nil || time.Since(m.logged) >= addressLogInterval):
-		problem.AddressUnusable.LogError(m.log, "other agents cannot reach this agent", "error", now)
-		m.logged = time.Now()
-	case now == nil && before != nil:
-		m.log.Info("the advertise address is usable again", "address", m.watched[0], problem.Attribute, string(problem.AddressUnusable))
-	}
+	now := m.check(host)
 	m.problem.Store(&now)
 	m.tracker.Report(problem.AddressUnusable, "", now)
 }

@@ -14,7 +14,7 @@ func TestCAExpiryWarning(t *testing.T) {
 	const day = 24 * time.Hour
 	for valid, want := range map[time.Duration]bool{15 * day: true, 60 * day: false} {
 		s, _ := startSecure(t, newDatacenterCerts(t, "dc1", must(tlsconfig.NewCA(tlsconfig.CAOptions{Valid: valid}))))
-		if got := strings.Contains(s.log.String(), "TLS CA expires soon"); got != want {
+		if got := strings.Contains(s.log.String(), "problem=certificate_expiring"); got != want {
 			t.Errorf("with %v left, warned = %v, want %v", valid, got, want)
 		}
 		if got := s.Problems.LastError(problem.CertificateExpiring); strings.Contains(got, "the CA") != want {
@@ -28,7 +28,7 @@ func TestCAExpiryWarning(t *testing.T) {
 
 func TestExpiringMeshRootIsAProblemUntilItIsRotated(t *testing.T) {
 	s := start(t, t.TempDir(), `connect { enabled = true ca_config { root_cert_ttl = "480h" intermediate_cert_ttl = "240h" } }`)
-	s.eventually("the log names the root", func() bool { return strings.Contains(s.log.String(), "mesh root expires soon") })
+	s.eventually("the log names the root", func() bool { return strings.Contains(s.log.String(), "the mesh root is valid until") })
 	if got := s.Problems.LastError(problem.CertificateExpiring); !strings.Contains(got, "mesh root") {
 		t.Errorf("the problem is %q", got)
 	}

@@ -17,7 +17,7 @@ import (
 // registerDataplane adds the methods of consul-dataplane to the gRPC servers.
 func (a *Agent) registerDataplane(servers ...*grpcserver.Server) {
 	if a.server == nil {
-		dataplane.RegisterRefusals(a.Log.With(logging.Module, "agent.dataplane"), a.Problems, servers...)
+		dataplane.RegisterRefusals(a.Problems, servers...)
 		return
 	}
 	auth := dataplane.Authenticator{ACLsEnabled: a.acls.Enabled, Resolve: a.acls.ResolveLocal}

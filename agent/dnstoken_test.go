@@ -35,8 +35,8 @@ func TestMissingDNSTokenIsExplained(t *testing.T) {
 		if report := s.must("GET", "/v1/agent/security", ""); strings.Contains(report, "acl.tokens.dns") {
 			t.Errorf("a warning that was not requested: %s", report)
 		}
-		if n := strings.Count(s.log.String(), c.want); c.want != "" && n != 1 {
-			t.Errorf("%q is logged %d times, want once", c.want, n)
+		if log := s.log.String(); strings.Count(log, "DNS has no valid ACL token") != 1 || !strings.Contains(log, "DNS has no token") {
+			t.Errorf("with the token %q, the log does not have only the first failure:\n%s", c.secret, log)
 		}
 	}
 }

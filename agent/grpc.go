@@ -4,11 +4,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
-	"time"
 
 	"lictor/agent/config"
 	"lictor/internal/foundation/logging"
@@ -45,9 +43,7 @@ func (a *Agent) openGRPCPort(key string, number int, addresses []config.Listen) 
 	for _, address := range addresses {
 		l, err := a.listenGRPC(address)
 		if err != nil {
-			err = portError(key, err)
-			a.Problems.Warn(a.Log, problem.Failure{Code: problem.GRPCListenFailed, Subject: address.Address, Err: err},
-				"failed to open gRPC listener; proxies and peers cannot connect to it", "error", err)
+			a.Problems.Report(problem.GRPCListenFailed, address.Address, portError(key, err))
 			continue
 		}
 		a.onStop(func() error { l.Close(); return nil }) // in case startup fails before it is served
@@ -82,39 +78,35 @@ func (a *Agent) startGRPC() error {
 		}
 	}
 	c.TLS = a.transport.certs.Incoming(tlsconfig.GRPC)
-	c.CertificateRejected = reportRejectedCertificate(c.Log, a.Problems, a.Metrics.Counter("xds.server.certificateRejected"))
+	c.CertificateRejected = reportRejectedCertificate(a.Problems, a.Metrics.Counter("xds.server.certificateRejected"))
 	secure := grpcserver.New(c)
 
 	ads := a.newXDS()
 	ads.Register(plain)
 	ads.Register(secure)
 	a.registerDataplane(plain, secure)
-	refused := logRefusedGRPC(c.Log, a.Problems)
+	refused := reportRefusedGRPC(a.Problems)
 	a.serveGRPC(plain, a.grpc.plain, refused)
 	a.serveGRPC(secure, a.grpc.secure, refused)
 	return nil
 }
 
-// reportRejectedCertificate returns a function that counts a client's rejection, and logs at most one a minute.
-func reportRejectedCertificate(log *slog.Logger, problems *problem.Tracker, rejections *telemetry.Counter) func(net.Addr, error) {
+// reportRejectedCertificate returns a function that counts and reports a client's rejection.
+func reportRejectedCertificate(problems *problem.Tracker, rejections *telemetry.Counter) func(net.Addr, error) {
 	return func(client net.Addr, err error) {
 		rejections.Inc()
-		problems.Warn(log, problem.Failure{Code: problem.GRPCCertificateRejected, Peer: socket.HostOf(client), Err: err, Every: time.Minute},
-			"a gRPC client rejected this agent's certificate: if it is Envoy, restart it with the current CA", "from", client, "error", err)
+		problems.Refuse(problem.GRPCCertificateRejected, socket.HostOf(client), err)
 	}
 }
 
-// logRefusedGRPC returns a function that logs a refused connection, at most once a minute for each address.
-func logRefusedGRPC(log *slog.Logger, problems *problem.Tracker) func(host string, atLimit bool) {
+// reportRefusedGRPC returns a function that reports a refused connection.
+func reportRefusedGRPC(problems *problem.Tracker) func(host string, atLimit bool) {
 	return func(host string, atLimit bool) {
 		cause := "file descriptors are low (ulimit -n)"
-		message := "refused a gRPC connection because file descriptors are low and its address holds many: check for a leak, or raise ulimit -n"
 		if atLimit {
 			cause = "it has reached limits.grpc_max_conns_per_client"
-			message = "refused a gRPC connection because its address has too many: raise limits.grpc_max_conns_per_client if it runs more proxies"
 		}
-		failure := problem.Failure{Code: problem.ConnectionLimit, Peer: host, Err: errors.New(cause), Every: time.Minute, Key: "gRPC " + host}
-		problems.Warn(log, failure, message, "from", host)
+		problems.Refuse(problem.ConnectionLimit, host, errors.New(cause))
 	}
 }
 

@@ -41,7 +41,7 @@ func TestReadyWaitsForJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Stop()
-	client.eventually("a join fails", func() bool { return strings.Contains(client.log.String(), "failed to join") })
+	client.eventually("a join fails", func() bool { return strings.Contains(client.log.String(), "problem=join_failed") })
 	if err := client.Reload(); err != nil {
 		t.Fatal(err)
 	}

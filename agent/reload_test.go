@@ -171,7 +171,7 @@ func TestReloadGRPCConnectionLimit(t *testing.T) {
 	}
 	s.mustReload(ports, "limits { grpc_max_conns_per_client = 120 }")
 	_, _ = dial(secure).Read(make([]byte, 1)) // returns when the agent closes it
-	s.eventually("the TLS port logs a refusal", func() bool { return strings.Contains(s.log.String(), "raise limits.grpc_max_conns_per_client") })
+	s.eventually("the TLS port logs a refusal", func() bool { return strings.Contains(s.log.String(), "reached limits.grpc_max_conns_per_client") })
 	if admitted() != nil {
 		t.Error("a connection beyond the limit was accepted")
 	}

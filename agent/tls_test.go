@@ -198,7 +198,7 @@ func TestServerPortAuthentication(t *testing.T) {
 			t.Errorf("%s: gossip accepted = %v", name, got)
 		}
 	}
-	if !strings.Contains(s.log.String(), "refused RPC connection") {
+	if !strings.Contains(s.log.String(), "problem=rpc_refused") {
 		t.Error("the refusal was not logged")
 	}
 }
@@ -353,7 +353,7 @@ func (v *testCerts) presented(s *testAgent) string {
 func TestServerWithClientCertificate(t *testing.T) {
 	v := newTestCerts(t)
 	s, _ := startSecure(t, v)
-	const message = "certificate is not valid for a server; other servers will reject it"
+	const message = "problem=certificate_invalid"
 	if strings.Contains(s.log.String(), message) {
 		t.Error("a valid certificate was reported as invalid")
 	}
@@ -374,7 +374,7 @@ func TestCertificateExpiryWarning(t *testing.T) {
 	v.write("cert.pem", pair.Cert)
 	v.write("key.pem", pair.Key)
 	s, _ := startSecure(t, v)
-	if !strings.Contains(s.log.String(), "certificate expires soon") {
+	if !strings.Contains(s.log.String(), "problem=certificate_expiring") {
 		t.Error("no expiry warning was logged")
 	}
 	if got := s.Problems.LastError(problem.CertificateExpiring); !strings.Contains(got, "cert_file") {
@@ -394,7 +394,7 @@ func TestExpiredCertificateIsAProblemUntilItIsReplaced(t *testing.T) {
 	v.write("key.pem", pair.Key)
 	s, _ := startSecure(t, v)
 	s.eventually("the expiry is reported and logged", func() bool {
-		return strings.Contains(s.Problems.LastError(problem.CertificateInvalid), "expired at") && strings.Contains(s.log.String(), "certificate has expired")
+		return strings.Contains(s.Problems.LastError(problem.CertificateInvalid), "expired at") && strings.Contains(s.log.String(), "the certificate expired at")
 	})
 	v.install("server")
 	if err := s.Reload(); err != nil {

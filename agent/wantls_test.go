@@ -50,7 +50,7 @@ func TestWANOverTLS(t *testing.T) {
 	foreign := newDatacenterCerts(t, "dc4", newTestCerts(t).ca)
 	for _, x := range []*testCerts{impostor, foreign} {
 		s := start(t, t.TempDir(), x.overTLS(join)...)
-		s.eventually("the failed join is logged", func() bool { return strings.Contains(s.log.String(), "failed to join the cluster") })
+		s.eventually("the failed join is logged", func() bool { return strings.Contains(s.log.String(), "problem=wan_join_failed") })
 		if a.liveWANMembers() != 2 || s.liveWANMembers() != 1 {
 			t.Errorf("%s joined the WAN pool", x.dc)
 		}

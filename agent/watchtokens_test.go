@@ -53,7 +53,7 @@ func TestTokensOfWatchesAndJobs(t *testing.T) {
 		})
 	}
 	s.eventually("the other two watches are denied", func() bool {
-		return strings.Count(s.log.String(), "watch query failed") >= 2
+		return strings.Count(s.log.String(), "a watch cannot run its query") >= 2
 	})
 	for _, name := range []string{"own-by-default", "default-by-own"} {
 		if lines := s.lines(filepath.Join(dir, name)); len(lines) > 0 {

@@ -80,9 +80,10 @@ func TestDeadFirstRecursor(t *testing.T) {
 	var log bytes.Buffer
 	settings := Defaults()
 	settings.Recursors, settings.RecursorTimeout = []string{first, second}, time.Second
-	problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	problems := problem.NewTracker(logger, problem.Kinds())
 	defer problems.Stop()
-	s := New(Config{Settings: settings, Log: slog.New(slog.NewTextHandler(&log, nil)), Problems: problems})
+	s := New(Config{Settings: settings, Log: logger, Problems: problems})
 	defer s.Stop()
 	ask := func() {
 		t.Helper()
@@ -100,7 +101,7 @@ func TestDeadFirstRecursor(t *testing.T) {
 	if firstQueries.Load() != 2 {
 		t.Errorf("up to half of the slots, the first recursor got %d of 2 queries", firstQueries.Load())
 	}
-	if strings.Count(log.String(), "recursor="+first) != 1 {
+	if strings.Count(log.String(), "subject="+first) != 1 {
 		t.Errorf("the log does not name the dead recursor once:\n%s", &log)
 	}
 	if all := problems.List(); len(all) != 1 || all[0].Code != problem.RecursorFailed || all[0].Subject != first {

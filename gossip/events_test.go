@@ -5,8 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/serf/serf"
 	"time"
+
+	"github.com/hashicorp/serf/serf"
 )
 
 func TestMemberAdvertisesReconnectTimeout(t *testing.T) {
@@ -21,7 +22,7 @@ func TestMemberAdvertisesReconnectTimeout(t *testing.T) {
 
 func TestLogsAreRateLimited(t *testing.T) {
 	var out lockedBuffer
-	l := newLogBridge(slog.New(slog.NewTextHandler(&out, nil)), func(string) []any { return nil })
+	l := newLogBridge(slog.New(slog.NewTextHandler(&out, nil)), func(string) ([]any, bool) { return nil, false })
 	for i := range 10_000 {
 		l.Printf("[ERR] memberlist: malformed packet %d", i)
 		l.Printf("[ERR] memberlist: the same again")

@@ -58,38 +58,37 @@ func newProblemReporter(cfg *Config, a *admission) *problemReporter {
 		flapping:  repeatCounter{need: 3, window: 300 * probe, gap: 30 * probe}} // one failure keeps a member suspect for less than the gap
 }
 
-// observeLine reports the problem that a log line shows, and returns the attributes to add to the line.
+// observeLine reports the problem that a log line shows, or returns attributes to add to the line.
 // memberlist may hold its locks meanwhile.
-func (r *problemReporter) observeLine(line string) []any {
+func (r *problemReporter) observeLine(line string) (attrs []any, reported bool) {
 	text, _ := strings.CutPrefix(line, "memberlist: ")
 	starts := func(prefix string) bool { return strings.HasPrefix(text, prefix) }
 	has := func(part string) bool { return strings.Contains(text, part) }
 	switch {
 	case starts("serf: EventMemberReap: "):
-		return []any{"reason", "it has left, or was failed for longer than reconnect_timeout (reconnect_timeout_wan in the WAN pool)"}
+		return []any{"reason", "it has left, or was failed for longer than reconnect_timeout (reconnect_timeout_wan in the WAN pool)"}, false
 	case starts("Suspect "):
 		name, _, _ := strings.Cut(strings.TrimPrefix(text, "Suspect "), " has failed")
 		r.memberFailed(name, errors.New("it did not respond to a probe"))
 	case starts("Was able to connect to ") && r.udp.add(""):
-		return r.unreachable(problem.GossipUDPFailed, text)
+		r.unreachable(problem.GossipUDPFailed, text)
+		return nil, true
 	case (starts("Refuting a suspect message") || starts("Refuting a dead message")) && r.suspected.add(""):
-		return r.unreachable(problem.AgentSuspected, text)
+		r.unreachable(problem.AgentSuspected, text)
+		return nil, true
 	case starts("failed to receive: ") && has("crypt"), starts("Decrypt packet failed: ") && has("no installed keys"), starts("Rejected node "),
 		starts("ignoring alive message") && (has("is already used by") || has(": part of ")):
 		reason, peer, _ := strings.Cut(text, " from=")
 		r.tracker.Refuse(problem.GossipRefused, peer, errors.New(reason))
-		return []any{problem.Attribute, string(problem.GossipRefused)}
-	case starts("Failed push/pull merge: ") && (has("is already used by") || has(": part of ")): // admission has reported it
-		return []any{problem.Attribute, string(problem.GossipRefused)}
+		return nil, true
 	}
-	return nil
+	return nil, false
 }
 
 // unreachable reports a sign that packets do not arrive at this agent's advertised address.
-func (r *problemReporter) unreachable(code problem.Code, text string) []any {
+func (r *problemReporter) unreachable(code problem.Code, text string) {
 	address := r.advertised()
 	r.tracker.Report(code, address, fmt.Errorf("%s; this agent advertises %s", text, address))
-	return []any{"advertised", address, problem.Attribute, string(code)}
 }
 
 func (r *problemReporter) observeEvent(e Event) {

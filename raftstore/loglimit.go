@@ -45,11 +45,8 @@ func (l *logLimiter) run() {
 		err := l.enforce()
 		l.failing.Store(err != nil)
 		n.Problems.Report(problem.RaftCompactionFailed, "", err)
-		if err != nil && n.ctx.Err() == nil {
-			problem.RaftCompactionFailed.LogError(n.Log, "failed to compact the Raft log to its size limit", "retry", logRetryInterval, "error", err)
-			if !n.sleep(logRetryInterval) {
-				return
-			}
+		if err != nil && !n.sleep(logRetryInterval) {
+			return
 		}
 		select {
 		case <-tick.C:

@@ -179,8 +179,7 @@ func (m *peerMonitor) logChanges(before, after peerView, leader string) {
 		log := m.node.Log.With("server", id, "address", m.node.peers.address(raft.ServerID(id), ""), "leader", id == leader)
 		switch h.reason {
 		case reasonNetwork:
-			problem.ServerProbeFailed.LogWarning(log,
-				"server is slow or unreachable; check its process, its RPC port, the TLS certificates and the network between the servers",
+			log.Warn("server is slow or unreachable; check its process, its RPC port, the TLS certificates and the network between the servers",
 				"error", h.err)
 		case reasonDisk:
 			log.Warn("server has a slow or failing disk; check its disk latency and free space")

@@ -99,10 +99,11 @@ func TestSinkThatFails(t *testing.T) {
 	}
 	var text bytes.Buffer
 	var lost, written atomic.Int64
-	problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
+	log := slog.New(slog.NewTextHandler(&text, nil))
+	problems := problem.NewTracker(log, problem.Kinds())
 	defer problems.Stop()
 	var reported string // before Stop ends the problem
-	l := New(Config{Log: slog.New(slog.NewTextHandler(&text, nil)), Problems: problems, Written: func() { written.Add(1) },
+	l := New(Config{Log: log, Problems: problems, Written: func() { written.Add(1) },
 		Lost: func() { lost.Add(1); reported = problems.LastError(problem.AuditFailed) }})
 	if err := l.Reload(t.Context(), []Sink{file("/dev/full")}); err != nil {
 		t.Fatal(err)
@@ -111,7 +112,7 @@ func TestSinkThatFails(t *testing.T) {
 		l.Record(DNS, nil, Request{}, Response{})
 	}
 	l.Stop()
-	if lost.Load() != 10 || written.Load() != 0 || strings.Count(text.String(), "failed to write audit log") != 1 {
+	if lost.Load() != 10 || written.Load() != 0 || strings.Count(text.String(), "cannot write the audit log") != 1 || !strings.Contains(text.String(), "lost=10") {
 		t.Errorf("%d lost, %d written\n%s", lost.Load(), written.Load(), &text)
 	}
 	if left := problems.List(); !strings.Contains(reported, "no space") || len(left) > 0 {

@@ -95,7 +95,6 @@ type sink struct {
 	queue       chan entry
 	senders     sync.WaitGroup            // senders in progress; none starts after the sink is replaced
 	fullSince   atomic.Pointer[time.Time] // when the queue was first found full since a line was last written
-	warned      atomic.Bool               // the blocked write has been logged
 	dropped     atomic.Int64              // since a line was last written
 	done        chan struct{}
 	err         error // result of Close; set before done is closed
@@ -146,13 +145,10 @@ func (s *sink) run(w lineWriter) {
 		}
 		err := w.Write(e.line)
 		s.fullSince.Store(nil)
-		s.warned.Store(false)
 		s.log.Problems.Report(problem.AuditFailed, s.name, err)
 		if err != nil {
 			s.log.Lost()
-			if failed++; failed == 1 {
-				problem.AuditFailed.LogError(s.log.Log, "failed to write audit log; requests continue unaudited", "sink", s.name, "error", err)
-			}
+			failed++
 			continue
 		}
 		s.log.Written()
@@ -160,6 +156,9 @@ func (s *sink) run(w lineWriter) {
 			s.log.Log.Warn("audit log writes recovered", "sink", s.name, "lost", lost)
 			failed = 0
 		}
+	}
+	if lost := s.dropped.Load() + failed; lost > 0 {
+		s.log.Log.Error("closed an audit sink that has lost records", "sink", s.name, "lost", lost)
 	}
 	s.err = w.Close()
 }
@@ -198,9 +197,6 @@ func (s *sink) enqueueBlocking(line []byte, budget *waitBudget) bool {
 	budget.left -= time.Since(begin)
 	if since := s.fullSince.Load(); since != nil && time.Since(*since) >= maxWait {
 		s.log.Problems.Report(problem.AuditFailed, s.name, errors.New("a write is blocked, and the queue is full"))
-		if !s.warned.Swap(true) {
-			problem.AuditFailed.LogError(s.log.Log, "audit log write is blocked; requests continue unaudited", "sink", s.name)
-		}
 	}
 	return false
 }

@@ -13,7 +13,6 @@ import (
 	"lictor/agent/router"
 	"lictor/internal/consulwire/outbound"
 	"lictor/internal/consulwire/transport"
-	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/mesh/ca"
@@ -87,7 +86,6 @@ func (ac *Client) renewCert(ctx context.Context, pool *rpc.Pool, route *router.R
 		if err := ac.requestCert(ctx, pool, route); err != nil {
 			if !errors.Is(err, router.ErrNoServers) && ctx.Err() == nil {
 				ac.report("auto_encrypt", err)
-				problem.CredentialRequestFailed.LogWarning(ac.cfg.Log, "auto_encrypt: certificate request failed", "error", err)
 			}
 			retry.Wait(ctx, changed, backoff.Next())
 			continue

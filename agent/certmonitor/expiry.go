@@ -23,16 +23,10 @@ func (m *Monitor) Collect(emit telemetry.Emit) {
 	}
 }
 
-// Check warns about certificates with less than a fifth of their lifetime left, about expiring CAs, and about a server
-// certificate without the server name.
+// Check reports the certificates' problems. It also warns about a missing name for mesh gateways, and about a certificate that should
+// have renewed itself.
 func (m *Monitor) Check() {
 	m.report()
-	if m.Settings.Server.Server {
-		if err := m.Certs.CheckOwnServerName(); err != nil {
-			problem.CertificateInvalid.LogError(m.Log, "certificate is not valid for a server; other servers will reject it",
-				"key", "tls.internal_rpc.cert_file", "error", err)
-		}
-	}
 	if m.Settings.WantsGatewayFederation() {
 		if missing := m.Certs.MissingGatewayNames(m.Settings.Node.Name); len(missing) > 0 {
 			m.Log.Warn("certificate lacks a name for WAN federation through mesh gateways; Consul servers need both server.<datacenter>.<domain> "+
@@ -46,21 +40,11 @@ func (m *Monitor) Check() {
 		if l.Key == "enrollment" {
 			lifetime = enrollment.LifetimeOf(c)
 		}
-		log := m.Log.With("key", l.Key, "subject", c.Subject.String(), "serial", fmt.Sprintf("%x", c.SerialNumber),
-			"not_after", c.NotAfter.Format(time.RFC3339))
-		switch {
-		case left <= 0:
-			problem.CertificateInvalid.LogError(log, "certificate has expired; peers will reject this agent until it is replaced")
-		case now.Before(c.NotBefore):
-			problem.CertificateInvalid.LogError(log, "certificate is not valid yet; check the system clock")
-		case left < lifetime/5:
-			if isFile(l) {
-				log = log.With(problem.Attribute, problem.CertificateExpiring)
-			}
-			log.Warn("certificate expires soon", "left", left.Round(time.Minute))
+		if !isFile(l) && left > 0 && left < lifetime/5 {
+			m.Log.Warn("certificate expires soon", "key", l.Key, "subject", c.Subject.String(), "serial", fmt.Sprintf("%x", c.SerialNumber),
+				"not_after", c.NotAfter.Format(time.RFC3339), "left", left.Round(time.Minute))
 		}
 	}
-	m.logExpiringCAs()
 }
 
 // isFile reports whether a certificate is from a file. The others renew themselves, and have their own problems if that fails.
@@ -68,25 +52,6 @@ func isFile(l tlsconfig.Leaf) bool { return strings.HasSuffix(l.Key, ".cert_file
 
 // caExpiryNotice is also the threshold of the alerts LictorAgentCAExpiring and LictorRootCAExpiring, and of "lictor init status".
 const caExpiryNotice = 30 * 24 * time.Hour
-
-func (m *Monitor) logExpiringCAs() {
-	for _, ca := range m.Certs.LimitingCAs() {
-		c := ca.Certificate
-		log := m.Log.With("key", "tls."+ca.Protocol.String(), "subject", c.Subject.String(), "serial", fmt.Sprintf("%x", c.SerialNumber),
-			"not_after", c.NotAfter.Format(time.RFC3339))
-		switch left := time.Until(c.NotAfter); {
-		case left <= 0:
-			problem.CertificateInvalid.LogError(log, "TLS CA has expired; new connections fail until this root or intermediate certificate is replaced")
-		case left < caExpiryNotice:
-			problem.CertificateExpiring.LogWarning(log, "TLS CA expires soon; replace this root or intermediate certificate", "left", left.Round(time.Minute))
-		}
-	}
-	if root := m.expiringMeshRoot(); root != nil {
-		problem.CertificateExpiring.LogWarning(m.Log,
-			"mesh root expires soon or has expired; run lictor connect ca set-config in the primary datacenter, with another key type or root",
-			"root", root.ID, "not_after", root.Expiry().Format(time.RFC3339))
-	}
-}
 
 // expiringMeshRoot returns the active mesh root if it must be rotated, or nil. Only servers check it.
 func (m *Monitor) expiringMeshRoot() *meshca.Root {
@@ -96,9 +61,8 @@ func (m *Monitor) expiringMeshRoot() *meshca.Root {
 	return nil
 }
 
-// report reports the certificates that peers must reject, those that a person must replace soon, and a failed reload. It returns
-// true if the log needs an update: all were valid last time but are not now, or more of them are expiring.
-func (m *Monitor) report() (worsened bool) {
+// report reports the certificates that peers must reject, those that a person must replace soon, and a failed reload.
+func (m *Monitor) report() {
 	if err := m.reloadErr.Load(); err != nil {
 		m.Problems.Report(problem.CertificateReloadFailed, "", *err)
 	}
@@ -130,9 +94,6 @@ func (m *Monitor) report() (worsened bool) {
 	}
 	m.Problems.Report(problem.CertificateInvalid, "", joinFaults(faults))
 	m.Problems.Report(problem.CertificateExpiring, "", joinFaults(expiring))
-	invalid, count := len(faults) > 0, int64(len(expiring))
-	wasInvalid, lastCount := m.invalid.Swap(invalid), m.expiring.Swap(count)
-	return (invalid && !wasInvalid) || count > lastCount
 }
 
 // joinFaults returns one error with all the texts, or nil if there are none.

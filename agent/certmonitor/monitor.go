@@ -37,8 +37,6 @@ type Config struct {
 // A Monitor watches the certificates in a store. It is safe for concurrent use.
 type Monitor struct {
 	Config
-	invalid   atomic.Bool           // report last found an invalid certificate
-	expiring  atomic.Int64          // how many expiring ones it found
 	reloadErr atomic.Pointer[error] // why the changed certificate files were not loaded; nil or a nil error if they were
 }
 
@@ -57,9 +55,7 @@ func (m *Monitor) Run(ctx context.Context) {
 		select {
 		case <-poll.C:
 			poll.Reset(m.Tick.Next(pollInterval))
-			if m.report() {
-				m.Check()
-			}
+			m.report()
 			paths := m.Certs.Paths()
 			if len(paths) == 0 {
 				continue
@@ -69,7 +65,6 @@ func (m *Monitor) Run(ctx context.Context) {
 			}
 			err := polls.Run(ctx, readStep(paths), func() error { return m.refresh(ctx) })
 			if errors.Is(err, abandon.ErrTimeout) {
-				problem.CertificateReloadFailed.LogError(m.Log, "failed to check TLS certificates for changes; keeping the previous ones", "error", err)
 				m.Problems.Report(problem.CertificateReloadFailed, "file system", err)
 			} else if err == nil {
 				m.Problems.Report(problem.CertificateReloadFailed, "file system", nil)
@@ -82,14 +77,14 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// refresh reloads changed certificates and logs the outcome. It may finish after it was abandoned, so that a very slow mount
+// refresh reloads changed certificates and reports the outcome. It may finish after it was abandoned, so that a very slow mount
 // still delivers them.
 func (m *Monitor) refresh(ctx context.Context) error {
 	switch changed, err := m.Certs.Refresh(); {
 	case ctx.Err() != nil:
 	case err != nil:
 		m.reloadErr.Store(&err)
-		problem.CertificateReloadFailed.LogError(m.Log, "failed to reload TLS certificates; keeping the previous ones", "error", err)
+		m.Problems.Report(problem.CertificateReloadFailed, "", err)
 	case changed:
 		m.reloadErr.Store(new(error))
 		m.Log.Info("reloaded TLS certificates")

@@ -2,8 +2,6 @@ package dataplane
 
 import (
 	"errors"
-	"log/slog"
-	"time"
 
 	"github.com/hashicorp/consul/proto-public/pbacl"
 	"github.com/hashicorp/consul/proto-public/pbdataplane"
@@ -17,16 +15,14 @@ import (
 	"lictor/internal/foundation/problem"
 )
 
-// RegisterRefusals makes every method of a client agent fail with an error that says why. The gRPC servers together log one refusal a minute.
-func RegisterRefusals[R grpc.ServiceRegistrar](log *slog.Logger, problems *problem.Tracker, servers ...R) {
+// RegisterRefusals makes every method of a client agent fail with an error that says why.
+func RegisterRefusals[R grpc.ServiceRegistrar](problems *problem.Tracker, servers ...R) {
 	refuse := func(_ any, stream grpc.ServerStream) error {
 		var from string
 		if p, ok := peer.FromContext(stream.Context()); ok && p.Addr != nil {
 			from = p.Addr.String()
 		}
-		err := errors.New("this is a client agent")
-		problems.Warn(log, problem.Failure{Code: problem.DataplaneDisabled, Peer: from, Err: err, Every: time.Minute},
-			"refused a call from consul-dataplane or consul-k8s, which need a server", "from", from)
+		problems.Refuse(problem.DataplaneDisabled, from, errors.New("this is a client agent, and they need a server"))
 		return status.Error(codes.Unimplemented, "consul-dataplane needs a server, and this is a client agent")
 	}
 	for _, service := range []grpc.ServiceDesc{

@@ -30,8 +30,9 @@ func TestRefusalIsLoggedOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		var plain, secure registeredStreams
-		problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
-		RegisterRefusals(slog.New(slog.NewTextHandler(&log, nil)), problems, &plain, &secure)
+		problems := problem.NewTracker(slog.New(slog.NewTextHandler(&log, nil)), problem.Kinds())
+		defer problems.Stop()
+		RegisterRefusals(problems, &plain, &secure)
 		for minute := 1; minute <= 2; minute++ {
 			for _, method := range append(plain, secure...) {
 				if err := method.Handler(nil, refusedStream{}); status.Code(err) != codes.Unimplemented {

@@ -77,15 +77,14 @@ type Renewer struct {
 	failing    atomic.Pointer[time.Time] // when the leader began to refuse this agent, or its certificates to be unusable
 	unsaved    atomic.Pointer[time.Time] // when the record began to differ from the file
 
-	mu       sync.Mutex      // serializes changes of the host's record, and guards the fields below; never held during a request
-	disputed []string        // see applyKeys
-	problems map[string]bool // see report
-	needsID  bool            // see reportNodeID
+	mu       sync.Mutex // serializes changes of the host's record, and guards the fields below; never held during a request
+	disputed []string   // see applyKeys
+	needsID  bool       // see reportNodeID
 }
 
 // NewRenewer installs the saved credentials, even if they have expired. A server first signs a new certificate if it needs one.
 func NewRenewer(h *Host, c RenewerConfig) (*Renewer, error) {
-	r := &Renewer{files: abandon.Runner{Timeout: abandon.FileTimeout}, cfg: c, host: h, problems: map[string]bool{}, wake: make(chan struct{}, 1)}
+	r := &Renewer{files: abandon.Runner{Timeout: abandon.FileTimeout}, cfg: c, host: h, wake: make(chan struct{}, 1)}
 	r.wanted.Store(true)
 	for name, secret := range h.state.Load().Superseded {
 		if c.Tokens.Get(name) == secret {
@@ -160,7 +159,7 @@ func (r *Renewer) requestLoop(ctx context.Context) {
 		}
 		r.requested = time.Now()
 		err := r.renew(ctx)
-		code := r.reportRenewal(err)
+		r.reportRenewal(err)
 		if ctx.Err() != nil || (err == nil && r.cluster.Connected()) {
 			backoff.Reset()
 			r.confirmIfDue(ctx)
@@ -169,25 +168,23 @@ func (r *Renewer) requestLoop(ctx context.Context) {
 		delay := backoff.Next() + r.jitter()
 		if err != nil {
 			r.wanted.Store(true)
-			code.LogWarning(r.cfg.Log, "failed to renew the agent's credentials; keeping the current ones", "error", err,
-				"not_after", r.notAfter.Load().Format(time.RFC3339), "retry_in", delay.Round(time.Second))
 		}
 		retry.Wait(ctx, r.wake, delay)
 	}
 }
 
-// reportRenewal reports the result of a renewal, and returns the code of a failure.
-func (r *Renewer) reportRenewal(err error) problem.Code {
+// reportRenewal reports the result of a renewal.
+func (r *Renewer) reportRenewal(err error) {
 	code, other := problem.CredentialRequestFailed, problem.EnrollmentRefused
 	if isRefusal(err) {
 		code, other = other, code
 	}
 	if isLimited(err) { // normal while a large cluster renews after a CA rotation
+		r.cfg.Log.Debug("renewal of the agent's credentials was rate limited", "error", err)
 		err = nil
 	}
 	r.cfg.Problems.Forget(other)
-	r.cfg.Problems.Report(code, "enrollment", err)
-	return code
+	r.cfg.Problems.Report(code, "enrollment", err, "not_after", r.notAfter.Load().Format(time.RFC3339))
 }
 
 // jitter returns a random delay that grows with the pool.

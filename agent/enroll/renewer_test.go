@@ -36,7 +36,8 @@ func TestRenewerReportsProblems(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	tracker := problem.NewTracker(log, problem.Kinds())
 	defer tracker.Stop()
-	r := &Renewer{cfg: RenewerConfig{Log: log, Problems: tracker}, problems: map[string]bool{}}
+	r := &Renewer{cfg: RenewerConfig{Log: log, Problems: tracker}}
+	r.notAfter.Store(new(time.Now()))
 	for i, step := range []struct {
 		renewal, save error
 		want          problem.Code
@@ -63,7 +64,7 @@ func TestFailureToSignEndsWithTheNeed(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	tracker := problem.NewTracker(log, problem.Kinds())
 	defer tracker.Stop()
-	r := &Renewer{cfg: RenewerConfig{Log: log, Problems: tracker}, host: new(Host), problems: map[string]bool{}}
+	r := &Renewer{cfg: RenewerConfig{Log: log, Problems: tracker}, host: new(Host)}
 	r.host.state.Store(&record{Authority: []byte("unusable"), Host: new(enrollment.Host), SignAt: time.Now().Add(time.Hour)})
 	for _, step := range []struct {
 		validIn time.Duration

@@ -17,12 +17,8 @@ import (
 	"lictor/internal/foundation/retry"
 )
 
-const (
-	// defaultGatewayPort is that of lictor connect envoy. Cloud discovery returns no ports.
-	defaultGatewayPort = "8443"
-	// primaryWarnInterval is the longest pause between two warnings about the primary. The first ones come sooner.
-	primaryWarnInterval = 5 * time.Minute
-)
+// defaultGatewayPort is that of lictor connect envoy. Cloud discovery returns no ports.
+const defaultGatewayPort = "8443"
 
 // ErrRefused ends the error of a join that only an operator may do.
 var ErrRefused = errors.New("behind mesh gateways, the command is lictor join -wan NODE.DC/ADDRESS")
@@ -68,7 +64,8 @@ func (p *Primary) Failure() error {
 }
 
 func (p *Primary) setFailure(err error) {
-	p.Problems.Report(problem.WANJoinFailed, "primary_gateways", err)
+	p.Problems.Report(problem.WANJoinFailed, "primary_gateways", err, "primary_datacenter", p.Datacenter, "primary_gateways", p.Gateways(),
+		"fix", "check primary_gateways, and that the primary's mesh gateways run with -expose-servers")
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.failure = err
@@ -110,16 +107,14 @@ func (p *Primary) rejoin(ctx context.Context, needed func() bool, join func() er
 	log.Info("joining the primary datacenter through its mesh gateways")
 	defer p.setFailure(nil)
 	attempts := retry.Backoff{Min: minBackoff, Max: max(p.Interval, minBackoff), Jitter: true}
-	warnings := retry.Backoff{Min: 10 * time.Second, Max: primaryWarnInterval}
-	var attemptDue, warningDue time.Time
-	var warned slog.Attr
+	var attemptDue time.Time
 	for ; ctx.Err() == nil && needed(); retry.Wait(ctx, nil, checkInterval/2) {
 		if time.Now().Before(attemptDue) {
 			continue
 		}
 		err := p.attempt(ctx, join)
 		if err == nil && !needed() {
-			log.Info("joined the primary datacenter through its mesh gateways", warned)
+			log.Info("joined the primary datacenter through its mesh gateways")
 			return
 		}
 		if err == nil {
@@ -127,11 +122,6 @@ func (p *Primary) rejoin(ctx context.Context, needed func() bool, join func() er
 		}
 		p.setFailure(err)
 		attemptDue = time.Now().Add(attempts.Next())
-		if ctx.Err() == nil && !time.Now().Before(warningDue) {
-			warningDue, warned = time.Now().Add(warnings.Next()), slog.String(problem.Attribute, string(problem.WANJoinFailed))
-			log.Warn("waiting for the primary datacenter: check primary_gateways, and that its mesh gateways run with -expose-servers",
-				"primary_gateways", p.Gateways(), warned, "error", err)
-		}
 	}
 }
 

@@ -57,9 +57,9 @@ func (l *Loop) aloneCode() problem.Code {
 	return problem.WANJoinFailed
 }
 
-// report reports a failed attempt, and returns its code. Only an agent that is alone has not joined, and a server without a quorum
+// report reports a failed attempt. Only an agent that is alone has not joined, and a server without a quorum
 // has no_leader instead: neither a stale address nor a stopped peer must pass for the cause of a lost quorum.
-func (l *Loop) report(subject string, err error) problem.Code {
+func (l *Loop) report(subject string, err error, details ...any) {
 	code, other := problem.JoinIncomplete, l.aloneCode()
 	goal, lan := l.cfg.Goal.(LANGoal)
 	alone := l.isAlone()
@@ -67,16 +67,16 @@ func (l *Loop) report(subject string, err error) problem.Code {
 		code, other = other, code
 	}
 	l.cfg.Problems.Report(other, subject, nil)
-	l.cfg.Problems.Report(code, subject, err)
+	l.cfg.Problems.Report(code, subject, err, details...)
 	if alone {
 		retry.Wake(l.alone)
 	}
-	return code
 }
 
-// reportFailure reports a failed attempt of RetryJoin, and returns its code.
-func (l *Loop) reportFailure(addresses []string, err error) problem.Code {
-	return l.report(l.cfg.Key, errors.Join(wrongPort(addresses, l.cfg.Pool.Addr(), l.isLAN()), err))
+// reportFailure reports a failed attempt of RetryJoin.
+func (l *Loop) reportFailure(addresses []string, err error) {
+	err = errors.Join(wrongPort(addresses, l.cfg.Pool.Addr(), l.isLAN()), err)
+	l.report(l.cfg.Key, err, "addresses", addresses)
 }
 
 func (l *Loop) reportSuccess() {
@@ -85,16 +85,13 @@ func (l *Loop) reportSuccess() {
 }
 
 // reportRejoin reports a failed attempt of Previous, if the agent is alone and has no other addresses.
-func (l *Loop) reportRejoin(attempts int) {
+func (l *Loop) reportRejoin() {
 	err := l.cfg.Pool.RejoinError()
 	if err == nil || !l.isLAN() || len(l.cfg.Addresses()) > 0 || !l.isAlone() {
 		return
 	}
-	code := l.report(previousSubject, err)
+	l.report(previousSubject, err)
 	retry.Wake(l.alone) // even if an agent has just joined, because only watchAlone ends this problem
-	if attempts >= quietRejoins && l.rejoinLog.Allow("") {
-		l.cfg.Log.Warn("failed to rejoin the members from before the restart, trying again", problem.Attribute, string(code), "error", problem.Redact(err.Error()))
-	}
 }
 
 // watchAlone ends the problems of a lone agent when another agent joins it, which can be long before its next attempt.

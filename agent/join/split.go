@@ -26,16 +26,12 @@ func (l *Loop) watchSplit(ctx context.Context) {
 	case <-ctx.Done():
 		return
 	}
-	for wasSplit := false; goal.isSingleServer(); {
+	for goal.isSingleServer() {
 		err := l.cfg.Pool.FindForeignServer(ctx, addresses)
 		if !l.active(ctx) {
 			return
 		}
-		l.cfg.Problems.Report(problem.JoinIncomplete, splitSubject, err)
-		if err != nil && !wasSplit {
-			problem.JoinIncomplete.LogWarning(l.cfg.Log, "this server has bootstrapped alone, and cannot join the others", "by", l.cfg.Key, "error", err)
-		}
-		wasSplit = err != nil
+		l.cfg.Problems.Report(problem.JoinIncomplete, splitSubject, err, "by", l.cfg.Key)
 		retry.Wait(ctx, nil, splitCheckInterval)
 	}
 	l.cfg.Problems.Report(problem.JoinIncomplete, splitSubject, nil)

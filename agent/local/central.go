@@ -64,21 +64,17 @@ func (w centralWatcher) watch(ctx context.Context, e *service) {
 	}
 	var index uint64
 	backoff := retry.Backoff{Min: 250 * time.Millisecond, Max: 30 * time.Second}
-	failing := false
 	defer w.Problems.Report(problem.ProxyReadFailed, registered.ID, nil)
 	for ctx.Err() == nil {
 		tokens := w.Tokens()
 		resolved, next, err := w.Central.Resolve(ctx, firstOf(tokens.forEntry(&e.entry), tokens.Default), req, index)
 		w.Problems.Report(problem.ProxyReadFailed, registered.ID, err)
 		if err != nil {
-			if !failing && ctx.Err() == nil {
-				problem.ProxyReadFailed.LogWarning(w.Log, "failed to read central service config; retrying", "service", registered.ID, "error", err)
-			}
-			index, failing = 0, true
+			index = 0
 			_ = backoff.Sleep(ctx) // the loop checks ctx
 			continue
 		}
-		index, failing = max(next, 1), false
+		index = max(next, 1)
 		backoff.Reset()
 		w.apply(e, resolved, true)
 	}

@@ -52,7 +52,6 @@ type backupScheduler struct {
 	cancel     context.CancelFunc // cancels that attempt
 	retry      time.Time          // earliest next attempt
 	backoff    retry.Backoff
-	failed     int // consecutive failures
 }
 
 // runBackups is the leader task for scheduled snapshots.
@@ -100,7 +99,7 @@ func (k *backupScheduler) configure(ctx context.Context, conf config.Backup, now
 	k.problems.Forget(problem.BackupFailed)
 	k.forced = k.conf.Enabled() && (k.conf.Local != conf.Local || k.conf.S3 != conf.S3)
 	old := k.conf.Snapshot.Service
-	k.conf, k.since, k.retry, k.failed, k.cleanedUp, k.unverified = conf, now, time.Time{}, 0, false, true
+	k.conf, k.since, k.retry, k.cleanedUp, k.unverified = conf, now, time.Time{}, false, true
 	k.backoff = retry.Backoff{Min: backupRetry, Max: min(backupRetryMax, max(conf.Snapshot.Interval, backupPoll))}
 	if old != "" && old != conf.Snapshot.Service {
 		k.deregister(ctx, old)
@@ -171,16 +170,12 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 	}
 	k.problems.Report(problem.BackupFailed, "", r.err)
 	if r.err == nil {
-		k.failed = 0
 		k.backoff.Reset()
 		return
 	}
 	k.closeJob() // reread credentials and CA files on the next attempt
-	k.failed++
 	k.metrics.Counter(backupFailures).Inc()
-	wait := k.backoff.Next()
-	k.retry = time.Now().Add(wait)
-	problem.BackupFailed.LogError(k.log, "backup failed", "failures", k.failed, "retry_in", wait, "error", r.err)
+	k.retry = time.Now().Add(k.backoff.Next())
 }
 
 // record stores the result in Raft for later leaders.

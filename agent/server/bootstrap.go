@@ -111,7 +111,7 @@ func (b *bootstrapper) run(ctx context.Context) {
 	}
 	defer b.problems.Forget(problem.BootstrapFailed)
 	defer b.problems.Forget(problem.BootstrapWaiting)
-	logged, start := "", time.Now()
+	start := time.Now()
 	for {
 		if has, err := b.node.HasState(); err != nil || has {
 			if err != nil {
@@ -124,10 +124,6 @@ func (b *bootstrapper) run(ctx context.Context) {
 			b.expectUnlessJoined()
 		}
 		reason := b.bootstrap(ctx)
-		if reason != "" && reason != logged {
-			problem.BootstrapFailed.LogWarning(b.log, "cannot bootstrap the cluster yet", "reason", reason)
-			logged = reason
-		}
 		if reason == "" {
 			b.problems.Forget(problem.BootstrapFailed)
 		} else {

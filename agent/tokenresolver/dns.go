@@ -16,7 +16,6 @@ import (
 const (
 	dnsTokenRenewInterval = 30 * time.Second
 	dnsTokenCheckInterval = time.Minute
-	dnsTokenLogInterval   = 10 * time.Minute
 	dnsTokenCheckTimeout  = 2 * time.Second // check-security must also work without servers
 )
 
@@ -62,7 +61,7 @@ func (d *DNSToken) Fix() string {
 func (d *DNSToken) report(fault string, err error) {
 	d.record(fault, err)
 	if fault != "" {
-		d.problems.Report(problem.DNSTokenMissing, "", errors.New(fault))
+		d.problems.Report(problem.DNSTokenMissing, "", errors.New(fault), "fix", d.Fix())
 	} else if err == nil {
 		d.problems.Report(problem.DNSTokenMissing, "", nil)
 	}
@@ -105,19 +104,14 @@ func (d *DNSToken) Check(ctx context.Context) (string, error) {
 	return d.explain(secret, az, err), err
 }
 
-// ForQueries returns the token resolver for DNS queries, or nil if ACLs are disabled. It logs why queries find nothing.
+// ForQueries returns the token resolver for DNS queries, or nil if ACLs are disabled. It reports why queries find nothing.
 func (d *DNSToken) ForQueries() func(context.Context, string) (acl.Authorizer, error) {
 	if !d.resolver.Settings.ACL.Enabled {
 		return nil
 	}
-	throttle := ratelimit.NewThrottle(dnsTokenLogInterval)
 	return func(ctx context.Context, secret string) (acl.Authorizer, error) {
 		az, err := d.resolver.resolve(ctx, secret)
-		fault := d.explain(secret, az, err)
-		d.report(fault, err)
-		if fault != "" && throttle.Allow(fault) {
-			problem.DNSTokenMissing.LogWarning(d.resolver.Log, fault, "fix", d.Fix())
-		}
+		d.report(d.explain(secret, az, err), err)
 		return az, err
 	}
 }

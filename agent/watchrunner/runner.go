@@ -192,14 +192,14 @@ func (r *Runner) start(d watch.Definition) *runningWatch {
 			log.Error("failed to start watch", "error", err)
 			return
 		}
-		_ = plan.Run(queryCtx, func(c watch.Change) error { return handle(ctx, c) }, func(err error, next time.Duration) {
-			problem.WatchFailed.LogError(log, "watch query failed", "error", err, "retry_in", next)
+		_ = plan.Run(queryCtx, func(c watch.Change) error { return handle(ctx, c) }, func(err error, _ time.Duration) {
+			r.Problems.Report(problem.WatchFailed, subject, err)
 		})
 	})
 	return h
 }
 
-// A reportingSource reports the result of each query, because a watch that recovers calls no handler unless its result has changed.
+// A reportingSource reports each successful query, because a watch that recovers calls no handler unless its result has changed.
 type reportingSource struct {
 	watch.Source
 	problems *problem.Tracker
@@ -208,8 +208,8 @@ type reportingSource struct {
 
 func (s reportingSource) Get(ctx context.Context, q watch.Request) (watch.Response, error) {
 	resp, err := s.Source.Get(ctx, q)
-	if ctx.Err() == nil {
-		s.problems.Report(problem.WatchFailed, s.subject, err)
+	if err == nil {
+		s.problems.Report(problem.WatchFailed, s.subject, nil)
 	}
 	return resp, err
 }

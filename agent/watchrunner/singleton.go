@@ -2,6 +2,7 @@ package watchrunner
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -47,8 +48,10 @@ func (r *Runner) runSingleton(ctx context.Context, d watch.Definition, s *watch.
 	s.Query, s.Key, s.Locks = d.Query, d.LockKey(), &localAPI{handler: r.api, token: d.Token}
 	log = log.With("key", s.Key)
 	s.Failed = func(err error, next time.Duration) {
-		r.Problems.Report(problem.WatchFailed, s.Key, err)
-		problem.WatchFailed.LogError(log, "singleton watch failed", "error", err, "retry_in", next)
+		r.Problems.Report(problem.WatchFailed, s.Key, fmt.Errorf("singleton watch failed: %w", err))
+		if next == 0 { // the tracker does not log every failure
+			log.Error("singleton watch has skipped a change", "error", err)
+		}
 	}
 	s.Held = func(held bool) {
 		if held {

@@ -63,17 +63,15 @@ func (l *limitListener) Accept() (net.Conn, error) {
 // SetLimit changes the limit for new connections.
 func (c *ConnLimiter) SetLimit(n int) { c.max.Store(int64(max(n, 0))) }
 
-// acquire counts a connection. It returns nil if the connection must be refused, and logs an address that is at its limit.
+// acquire counts a connection. It returns nil if the connection must be refused, and reports an address that is at its limit.
 func (c *ConnLimiter) acquire(conn net.Conn) *connection {
 	tracked := &connection{limiter: c, host: hostOf(conn), descriptor: descriptorOf(conn), started: make(chan struct{})}
 	host, limit := tracked.host, int(c.max.Load())
 	if !c.add(conn, tracked, limit) {
-		err := fmt.Errorf("limits.http_max_conns_per_client is %d", limit)
-		c.problems.Warn(c.log, problem.Failure{Code: problem.ConnectionLimit, Peer: host, Err: err, Every: time.Minute, Key: host},
-			"refused an HTTP connection because its address has too many: "+tooManyAdvice, "from", host, "limit", limit)
+		c.problems.Refuse(problem.ConnectionLimit, host, fmt.Errorf("limits.http_max_conns_per_client is %d", limit))
 		return nil
 	}
-	if tracked.oneRequest && c.warnings.Allow("idle "+host) {
+	if tracked.oneRequest && c.warnings.Allow(host) {
 		c.log.Warn("limited an HTTP connection to one request because its address has too many: look for a program that leaks idle connections, or "+
 			tooManyAdvice, "from", host, "limit", limit)
 	}

@@ -60,9 +60,10 @@ func expectAdmission(t *testing.T, c *ConnLimiter, when, want string) {
 
 func TestOnlyBusyConnectionsCauseRefusals(t *testing.T) {
 	var log bytes.Buffer
-	problems := problem.NewTracker(slog.New(slog.DiscardHandler), problem.Kinds())
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	problems := problem.NewTracker(logger, problem.Kinds())
 	defer problems.Stop()
-	c := NewConnLimiter(1, slog.New(slog.NewTextHandler(&log, nil)), problems)
+	c := NewConnLimiter(1, logger, problems)
 	expectAdmission(t, c, "below the limit", keepAlive)
 	if log.Len() > 0 {
 		t.Errorf("below the limit: logged %s", &log)
@@ -87,7 +88,7 @@ func TestOnlyBusyConnectionsCauseRefusals(t *testing.T) {
 	if got := problems.LastError(problem.ConnectionLimit); !strings.Contains(got, "http_max_conns_per_client is 1") {
 		t.Errorf("the problem is %q", got)
 	}
-	for _, message := range []string{"refused an HTTP connection", "limited an HTTP connection", "from=pipe limit=1 problem=connection_limit\ntime"} {
+	for _, message := range []string{"limited an HTTP connection", "problem=connection_limit subject=pipe"} {
 		if strings.Count(log.String(), message) != 1 {
 			t.Errorf("the log does not have %q once:\n%s", message, &log)
 		}

@@ -60,13 +60,10 @@ func (d Federator) round(ctx context.Context, tx *state.Tx) (busy bool) {
 	if c.Federation.IsSecondary(own) {
 		if busy, err = d.follow(ctx, tx, c); err == nil {
 			others = nil
-		} else if ctx.Err() == nil && d.refusals.Allow(c.Federation.Primary()) {
-			problem.ReplicationFailed.LogWarning(d.cfg.Logger, "failed to fetch the CA and the WAN gossip keys from the primary datacenter",
-				"primary", c.Federation.Primary(), "error", err)
 		}
 	}
 	d.contacts.recordOwn(err)
-	d.cfg.Problems.Report(problem.ReplicationFailed, followSubject, err)
+	d.cfg.Problems.Report(problem.ReplicationFailed, followSubject, err, "primary", c.Federation.Primary())
 	others = slices.DeleteFunc(others, func(other Datacenter) bool {
 		silence, _, heard := d.contacts.of(other.Name)
 		return other.Name == c.Federation.Primary() || (heard && silence < maxSilence)

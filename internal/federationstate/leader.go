@@ -30,27 +30,38 @@ func (s *Service) Run(ctx context.Context) {
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { s.repeat(ctx, "failed to store this datacenter's federation state", s.storeLocal) })
+	wg.Go(func() { s.repeat(ctx, s.warning("failed to store this datacenter's federation state", s.storeLocal)) })
 	if s.Primary == "" {
 		p := &pusher{Service: s, sent: map[string]sentPush{}, warnings: ratelimit.NewThrottle(warnInterval)}
-		s.repeat(ctx, "failed to push the federation state to the secondary datacenters", p.round)
+		s.repeat(ctx, s.warning("failed to push the federation state to the secondary datacenters", p.round))
 		return
 	}
 	const subject = "federation states"
 	defer s.Problems.Report(problem.ReplicationFailed, subject, nil)
 	exchange := &secondary{Service: s}
-	s.repeat(ctx, "failed to exchange federation states with the primary datacenter", func(ctx context.Context) error {
+	s.repeat(ctx, func(ctx context.Context) error {
 		err := exchange.round(ctx)
 		s.Problems.Report(problem.ReplicationFailed, subject, err)
 		return err
-	}, problem.Attribute, problem.ReplicationFailed)
+	})
+}
+
+// warning returns a round that logs its failures.
+func (s *Service) warning(failure string, round func(context.Context) error) func(context.Context) error {
+	warnings := ratelimit.NewThrottle(warnInterval)
+	return func(ctx context.Context) error {
+		err := round(ctx)
+		if err != nil && ctx.Err() == nil && warnings.Allow(string(rpc.CodeOf(err))) {
+			s.Logger.Warn(failure, "error", err)
+		}
+		return err
+	}
 }
 
 // repeat runs rounds while the feature is in effect, until ctx ends. A round ends by waiting for the next change.
-func (s *Service) repeat(ctx context.Context, failure string, round func(context.Context) error, logAttrs ...any) {
+func (s *Service) repeat(ctx context.Context, round func(context.Context) error) {
 	interval := max(s.Interval, minInterval)
 	backoff := retry.Backoff{Min: interval, Max: max(interval, maxBackoff)}
-	warnings := ratelimit.NewThrottle(warnInterval)
 	for ctx.Err() == nil {
 		if tx := s.Log.DB().Read(); !s.inEffect(tx) {
 			_ = tx.Watch().Wait(ctx) // the loop checks ctx
@@ -62,9 +73,6 @@ func (s *Service) repeat(ctx context.Context, failure string, round func(context
 			backoff.Reset()
 			retry.Wait(ctx, nil, interval-time.Since(start))
 			continue
-		}
-		if ctx.Err() == nil && warnings.Allow(string(rpc.CodeOf(err))) {
-			s.Logger.Warn(failure, append([]any{"error", err}, logAttrs...)...)
 		}
 		retry.Wait(ctx, nil, backoff.Next())
 	}

@@ -175,10 +175,10 @@ func TestLastingFailureIsLoggedOnce(t *testing.T) {
 		s.Logger = slog.New(slog.NewTextHandler(log, nil))
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
-		s.repeat(ctx, "failed", func(context.Context) error {
+		s.repeat(ctx, s.warning("failed", func(context.Context) error {
 			rounds++
 			return ErrNotInEffect
-		})
+		}))
 		if lines := strings.Count(log.String(), "\n"); lines != 1 || rounds < 10 || rounds > 50 {
 			t.Errorf("%d rounds logged %d lines", rounds, lines)
 		}

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"lictor/internal/foundation/problem"
-	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/foundation/telemetry"
 	"lictor/internal/rpc"
@@ -103,7 +102,7 @@ func (r *Replicator[Z]) Run(ctx context.Context) {
 		r.healthy = nil
 		*s = Status{LastSuccess: s.LastSuccess, LastError: s.LastError, LastErrorMessage: s.LastErrorMessage}
 	})
-	backoff, warnings := retry.Backoff{Min: retryMin, Jitter: true}, ratelimit.NewThrottle(retryMax)
+	backoff := retry.Backoff{Min: retryMin, Jitter: true}
 	for ctx.Err() == nil {
 		token := r.Header().Token
 		err := r.round(ctx)
@@ -112,18 +111,13 @@ func (r *Replicator[Z]) Run(ctx context.Context) {
 		}
 		pause := r.rounds.Reserve().Delay()
 		if err != nil {
-			if warnings.Allow(err.Error()) {
-				problem.ReplicationFailed.LogWarning(r.Logger, "failed to replicate from the primary datacenter",
-					"datacenter", r.Header().Datacenter, "type", r.name(), "error", err)
-			}
 			backoff.Max = maxRetryDelay(err)
 			pause = backoff.Next()
 		} else {
 			backoff.Reset()
-			warnings.Reset()
 		}
 		r.recordRound(err)
-		r.Problems.Report(problem.ReplicationFailed, r.name(), err)
+		r.Problems.Report(problem.ReplicationFailed, r.name(), err, "datacenter", r.Header().Datacenter)
 		r.sleep(ctx, token, pause)
 	}
 }

@@ -136,7 +136,7 @@ func (c *unaddressedRaftConn) Read(p []byte) (int, error) {
 	if n > 0 && !c.checked {
 		c.checked = true
 		if isSmallMap(p[0]) {
-			c.mux.warnRefused(c.RemoteAddr(), errConsulRaft)
+			c.mux.refuse(c.RemoteAddr(), errConsulRaft)
 			c.Close()
 			return 0, errConsulRaft
 		}

@@ -41,7 +41,7 @@ func TestDialThatTimesOutAfterTLSIsNoProblem(t *testing.T) {
 	problems := problem.NewTracker(log, problem.Kinds())
 	defer problems.Stop()
 	m := &Mux{log: log, limits: Limits{Problems: problems}}
-	m.logRefusal(far.RemoteAddr(), err)
+	m.reportRefusal(far.RemoteAddr(), err)
 	if listed := problems.List(); len(listed) > 0 {
 		t.Errorf("got the problems %+v, want none", listed)
 	}

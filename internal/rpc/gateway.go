@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/sys/socket"
 	"lictor/internal/foundation/tlsconfig"
 )
@@ -206,28 +205,6 @@ func (m *Mux) readGatewayProtocol(conn net.Conn, alpn string) (_ *acceptedConn, 
 		return nil, fmt.Errorf("%w: %w", errGateway, err)
 	}
 	return a, nil
-}
-
-// logGatewayRefusal logs each kind of failure at most once a minute, because anybody can cause one through a public gateway. It
-// shortens the reason, which can quote the client.
-func (m *Mux) logGatewayRefusal(from net.Addr, err error) {
-	log, kind := m.log.Debug, "handshake"
-	switch {
-	case errors.Is(err, errGatewayCertificate):
-		log, kind = m.log.Warn, "certificate"
-	case errors.Is(err, errGatewayProtocol):
-		log, kind = m.log.Warn, "protocol"
-	}
-	code := problem.RPCRefused
-	if kind == "handshake" {
-		code = problem.RPCHandshakeFailed
-		m.reportHandshake(from, err)
-	} else {
-		m.limits.Problems.Refuse(code, socket.HostOf(from), err)
-	}
-	if m.gatewayRefusals.Allow(kind) {
-		log("refused RPC connection", "from", from, "reason", fmt.Sprintf("%.500s", err.Error()), problem.Attribute, string(code))
-	}
 }
 
 // identityOf names a verified server by its datacenter and the serial number of its certificate.

@@ -20,6 +20,7 @@ import (
 
 	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/foundation/pki"
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/tlsconfig"
 	"lictor/internal/rpc"
 )
@@ -100,7 +101,10 @@ func newGatewayMux(t *testing.T, limits rpc.Limits) *gatewayMux {
 		}}
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	g.address = l.Addr().String()
-	g.mux = rpc.NewMux(l, "us", slog.New(slog.NewTextHandler(&g.log, &slog.HandlerOptions{Level: slog.LevelDebug})), limits)
+	log := slog.New(slog.NewTextHandler(&g.log, nil))
+	limits.Problems = problem.NewTracker(log, problem.Kinds())
+	t.Cleanup(limits.Problems.Stop)
+	g.mux = rpc.NewMux(l, "us", log, limits)
 	g.mux.QueueHandshakes(fairqueue.New(1), func(host string) bool {
 		g.shortcut.Store(host == "127.0.0.1")
 		return host == "127.0.0.1"
@@ -319,8 +323,8 @@ func TestGatewayRefusalsDoNotFloodTheLog(t *testing.T) {
 		g.accepts(server, "lictor/rpc", "\x01\x00")
 	}
 	g.mux.Close()
-	if log := g.log.String(); strings.Count(log, "\n") != 3 || strings.Count(log, "level=WARN") != 2 || len(log) > 2000 {
-		t.Errorf("want one short line for each kind of refusal:\n%s", log)
+	if log := g.log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, "problem=rpc_refused") || len(log) > 2500 {
+		t.Errorf("want one short line:\n%s", log)
 	}
 }
 

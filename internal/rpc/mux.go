@@ -41,8 +41,6 @@ type Mux struct {
 	running    sync.WaitGroup
 	closed     chan struct{}
 	once       sync.Once
-
-	gatewayRefusals *ratelimit.Throttle
 }
 
 // NewMux returns a Mux that owns l and accepts connections for the given node ID. Register all protocols, then call Serve.
@@ -54,7 +52,6 @@ func NewMux(l net.Listener, id string, log *slog.Logger, limits Limits) *Mux {
 	return &Mux{
 		listener: l, id: id, log: log, limits: limits, listeners: map[byte]*protocolListener{}, pending: pendingConns{limit: limits.MaxPendingHandshakes},
 		clients: socket.NewConnCounter(limits.MaxConnsPerClient), closed: make(chan struct{}),
-		gatewayRefusals: ratelimit.NewThrottle(time.Minute),
 	}
 }
 
@@ -117,7 +114,7 @@ func (m *Mux) route(conn net.Conn) {
 	a, err := m.negotiate(ctx, pending)
 	m.untrack(pending)
 	if err != nil {
-		m.logRefusal(conn.RemoteAddr(), err)
+		m.reportRefusal(conn.RemoteAddr(), err)
 		conn.Close()
 		return
 	}
@@ -135,7 +132,7 @@ func (m *Mux) route(conn net.Conn) {
 	if a.protocol == ProtocolCalls || a.protocol == ProtocolBulk || a.protocol >= ProtocolConsulRPC {
 		admitted := m.clients.Admit(conn)
 		if admitted == nil {
-			m.warnRefused(conn.RemoteAddr(), errTooManyConns)
+			m.refuse(conn.RemoteAddr(), errTooManyConns)
 			return
 		}
 		conn = &peerConn{Conn: admitted, peer: a.peer}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"time"
 
 	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/sys/socket"
@@ -14,24 +13,28 @@ import (
 
 var errTooManyConns = errors.New("client exceeds limits.rpc_max_conns_per_client")
 
-// logRefusal logs and reports an error of negotiate.
-func (m *Mux) logRefusal(from net.Addr, err error) {
-	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
-	switch {
-	case errors.Is(err, errGateway):
-		m.logGatewayRefusal(from, err)
-	case unverified || errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul):
-		m.warnRefused(from, err)
-	default:
-		m.reportHandshake(from, err)
-		m.log.Debug("failed to read RPC connection preamble", "from", from, "error", err)
+// reportRefusal reports an error of negotiate.
+func (m *Mux) reportRefusal(from net.Addr, err error) {
+	if isRefusal(err) {
+		m.refuse(from, err)
+		return
 	}
+	m.reportHandshake(from, err)
+	m.log.Debug("failed to read RPC connection preamble", "from", from, "error", fmt.Sprintf("%.500s", err.Error())) // it can quote the client
 }
 
-// warnRefused reports a refused connection, and logs it at most once a second.
-func (m *Mux) warnRefused(from net.Addr, reason error) {
-	m.limits.Problems.Warn(m.log, problem.Failure{Code: problem.RPCRefused, Peer: socket.HostOf(from), Err: reason, Every: time.Second},
-		"refused RPC connection", "from", from, "reason", reason)
+// isRefusal reports whether an error of negotiate is this server's decision, and not a failed handshake.
+func isRefusal(err error) bool {
+	if errors.Is(err, errGateway) {
+		return errors.Is(err, errGatewayCertificate) || errors.Is(err, errGatewayProtocol)
+	}
+	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
+	return unverified || errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul)
+}
+
+// refuse reports a refused connection.
+func (m *Mux) refuse(from net.Addr, reason error) {
+	m.limits.Problems.Refuse(problem.RPCRefused, socket.HostOf(from), reason)
 }
 
 // reportHandshake reports a failed handshake, unless the peer only disconnected or stayed silent, as a load balancer's probe does.

@@ -113,13 +113,11 @@ func (t *statusTracker) recordSynced() bool {
 	return changed
 }
 
-// recordFailure counts a failed attempt and reports whether the state or the error changed.
-func (t *statusTracker) recordFailure(err error) bool {
+// recordFailure counts a failed attempt.
+func (t *statusTracker) recordFailure(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	changed := t.status.State != Failing || t.status.LastError != err.Error()
 	now := time.Now()
 	t.status.State, t.status.LastError, t.status.LastFailure = Failing, err.Error(), &now
 	t.status.Failures++
-	return changed
 }

@@ -79,7 +79,7 @@ func (l writeLimiter) wait(ctx context.Context, keys, bytes int) error {
 	return l.bytes.WaitN(ctx, min(bytes, l.bytes.Burst()))
 }
 
-// run replicates until ctx is done. It logs failures and retries with backoff.
+// run replicates until ctx is done. It reports failures and retries with backoff.
 func (w *worker) run(ctx context.Context) {
 	defer w.report(nil)
 	backoff := retry.Backoff{Min: retryMin, Jitter: true}
@@ -100,13 +100,10 @@ func (w *worker) run(ctx context.Context) {
 		if rpc.CodeOf(err) == rpc.NoDatacenter {
 			backoff.Max = retryUnreachable
 		}
-		wait := backoff.Next()
-		if w.status.recordFailure(err) {
-			problem.KVReplicationFailed.LogWarning(w.logger, "KV replication failed", "error", err, "retry_in", wait)
-		}
+		w.status.recordFailure(err)
 		w.Counts.Failures.Inc()
 		w.report(err)
-		if retry.Sleep(ctx, wait) != nil {
+		if backoff.Sleep(ctx) != nil {
 			return
 		}
 	}

@@ -59,14 +59,12 @@ func (s *Service) wakeCh() chan struct{} {
 func (s *Service) Run(ctx context.Context, interval time.Duration, report func(State)) {
 	s.stable.reset()
 	since := time.Now()
-	logged := map[string]string{} // logged rejections, by server ID
 	var rejected map[string]bool
 	defer s.Node.Problems.Forget(problem.ServerRejected)
 	for {
 		busy := false
 		if cluster, config, err := s.poll(ctx); err == nil {
 			report(cluster)
-			s.logRejections(cluster, logged)
 			rejected = s.reportRejections(cluster, rejected)
 			busy = s.applyAll(ctx, plan(planner{cluster.Servers, config, since, time.Now()}))
 			for i := range cluster.Servers {
@@ -90,13 +88,18 @@ func (s *Service) Run(ctx context.Context, interval time.Duration, report func(S
 	}
 }
 
-// reportRejections reports the servers that logRejections logs, and returns their names. before is its previous result.
+// reportRejections reports the rejected servers, and returns their names. before is its previous result. It skips servers that
+// have not responded, which may still be starting.
 func (s *Service) reportRejections(cluster State, before map[string]bool) map[string]bool {
 	rejected := map[string]bool{}
 	for _, x := range cluster.Servers {
 		if x.rejection != "" && x.Status == aliveStatus && (x.outdated || x.LastIndex > 0) {
 			rejected[x.Name] = true
-			s.Node.Problems.Report(problem.ServerRejected, x.Name, errors.New(x.rejection))
+			fix := "stop it and delete its data directory"
+			if x.outdated {
+				fix = "upgrade it"
+			}
+			s.Node.Problems.Report(problem.ServerRejected, x.Name, errors.New(x.rejection), "server", x.ID, "address", x.Address, "fix", fix)
 		}
 	}
 	for name := range before {
@@ -105,24 +108,6 @@ func (s *Service) reportRejections(cluster State, before map[string]bool) map[st
 		}
 	}
 	return rejected
-}
-
-// logRejections logs each rejection once. It skips servers that have not responded, which may still be starting.
-func (s *Service) logRejections(cluster State, logged map[string]string) {
-	for _, x := range cluster.Servers {
-		if x.outdated && x.rejection != logged[x.ID] {
-			logged[x.ID] = x.rejection
-			s.Node.Log.Error("refusing to add server to the Raft configuration; upgrade it",
-				"server", x.ID, "name", x.Name, "address", x.Address, "reason", x.rejection, problem.Attribute, string(problem.ServerRejected))
-		}
-		if x.rejection != logged[x.ID] && x.LastIndex > 0 {
-			logged[x.ID] = x.rejection
-			if x.rejection != "" {
-				s.Node.Log.Error("refusing to add server to the Raft configuration; to add it, stop it and delete its data directory",
-					"server", x.ID, "name", x.Name, "address", x.Address, "reason", x.rejection, problem.Attribute, string(problem.ServerRejected))
-			}
-		}
-	}
 }
 
 // applyAll applies changes until one fails, and reports whether any succeeded.

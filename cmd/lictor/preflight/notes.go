@@ -194,5 +194,7 @@ func programNotes() []Note {
 			Text: "If `CONSUL_HTTP_SSL` has a value such as `yes` although the port is plain HTTP, unset it."},
 		{ID: "lock-process-group", Area: programs, When: Before, Impact: Breaking,
 			Text: "If a job of `lock` or `watch -singleton` starts a daemon that must outlive it, start that daemon with `setsid`."},
+		{ID: "log-messages", Area: programs, When: Before, onlyUpgrade: true,
+			Text: "If you alert on the text of a log line that has `problem=CODE`, match that attribute instead. Most of these messages have changed."},
 	}
 }

@@ -31,7 +31,7 @@ func TestRecentCountsDistinctWarnings(t *testing.T) {
 		l.EndStartup()
 		log.Info("joined")
 		time.Sleep(time.Minute)
-		problem.BackupFailed.LogError(log, "backup failed", "error", errors.New("first\nsecond"))
+		log.Error("backup failed", "error", errors.New("first\nsecond"), problem.Attribute, problem.BackupFailed)
 		log.Warn("dial failed", "port", 512)
 
 		var got []string

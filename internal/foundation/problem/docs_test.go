@@ -68,6 +68,9 @@ func referencePage(t *testing.T) string {
 		if k.After != AtOnce {
 			when = fmt.Sprintf("after %.0f s", cmp.Or(k.After, defaultAfter).Seconds())
 		}
+		if k.Quiet {
+			when += ", quiet"
+		}
 		if k.NeedsAction {
 			when += ", alerts"
 		}

@@ -14,32 +14,32 @@ const (
 
 func listenerKinds() []Kind {
 	return []Kind{
-		{Code: HTTPSRefused, Causes: []Code{CertificateInvalid},
+		{Code: HTTPSRefused, Causes: []Code{CertificateInvalid}, Quiet: true,
 			Summary: "a client's TLS handshake on the HTTPS port failed",
 			Advice: "The client must use https://, trust this agent's CA, dial a name in its certificate, and support tls_min_version. " +
 				"With verify_incoming, it also needs a valid certificate from that CA."},
-		{Code: GRPCListenFailed, After: AtOnce, Expires: Never, OwnLog: LogsFailures,
-			Summary: "cannot open a gRPC port",
+		{Code: GRPCListenFailed, After: AtOnce, Expires: Never,
+			Summary: "failed to open gRPC listener",
 			Advice:  "Free the port or choose another, or -1 if no proxy or peer needs it. Its address must belong to this host. Then restart the agent."},
-		{Code: GRPCRefused, Causes: []Code{CertificateInvalid},
+		{Code: GRPCRefused, Causes: []Code{CertificateInvalid}, Quiet: true,
 			Summary: "a gRPC client's TLS settings do not match the port",
 			Advice:  "Use ports.grpc_tls with TLS, and ports.grpc without. With verify_incoming, the client needs a certificate from this agent's CA."},
-		{Code: GRPCCertificateRejected, Causes: []Code{CertificateInvalid}, OwnLog: LogsFailures,
+		{Code: GRPCCertificateRejected, Causes: []Code{CertificateInvalid},
 			Summary: "a gRPC client rejected this agent's certificate",
 			Advice:  "Restart the proxy with the current CA, and check that the certificate has the name that the proxy expects."},
-		{Code: ConnectionLimit, OwnLog: LogsFailures,
+		{Code: ConnectionLimit,
 			Summary: "refused a client that has too many connections",
 			Advice: "Look for a program that leaks connections. If the address is a load balancer or runs many proxies, raise the limit that the error names. " +
 				"If file descriptors are low, raise ulimit -n."},
-		{Code: DataplaneDisabled, OwnLog: LogsFailures,
+		{Code: DataplaneDisabled,
 			Summary: "refused a call from consul-dataplane or consul-k8s",
 			Advice:  "This is a client agent. Point the caller at the servers."},
-		{Code: XDSRefused, OwnLog: LogsFailures,
+		{Code: XDSRefused,
 			Summary: "refused a proxy's xDS stream",
 			Advice: `After "ACL not found", the token is unknown here, deleted or expired: restart the proxy with another one. ` +
 				`After "Permission denied", it needs a token with service:write on its service. ` +
 				"Otherwise start it with lictor connect envoy and a supported Envoy."},
-		{Code: PeeringRefused, OwnLog: LogsFailures,
+		{Code: PeeringRefused,
 			Summary: "refused a connection from a cluster peer",
 			Advice:  "Generate a new peering token, and establish the peering with it on the peer. If you deleted the peering, delete it on the peer too."},
 	}

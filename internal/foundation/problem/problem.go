@@ -1,11 +1,13 @@
 // Package problem records what keeps failing on an agent, for its log, its API and its metrics. Loops that retry report each
-// result, and listeners report the peers that they refuse.
+// result, and listeners report the peers that they refuse. Neither logs the failure: the Tracker logs the first one, one line a minute,
+// and the recovery.
 //
 // It only observes: no retry, timeout, status or routing may depend on a Tracker. Whoever has agent:read sees the errors, so they
 // must hold no token, key or credential. The package itself omits only the query and the user info of a URL.
 package problem
 
 import (
+	"log/slog"
 	"slices"
 	"time"
 )
@@ -39,23 +41,17 @@ type Kind struct {
 	After time.Duration
 	// Expires is the time without a report after which a problem is removed. Zero means five minutes.
 	Expires time.Duration
-	// Causes lists the problems that explain this one. While one of them exists, this one neither warns nor counts in the gauge.
+	// Causes lists the problems that explain this one. While one of them exists, this one neither repeats its log line nor counts in the gauge.
 	Causes []Code
 	// NeedsAction means that the problem rarely ends without a person, so the alert covers it.
 	NeedsAction bool
-	// OwnLog says which lines the loop writes itself, with the Attribute. The Tracker adds only the others.
-	OwnLog OwnLog
+	// Quiet means that healthy agents have brief failures of this kind. Its first line waits until it is persistent and has no cause.
+	Quiet bool
+	// Level is that of the failures in the log. Zero means warn.
+	Level slog.Level
+	// Repeat is the time between the lines of a lasting problem. Zero means a minute.
+	Repeat time.Duration
 }
-
-// OwnLog is the value of Kind.OwnLog.
-type OwnLog int
-
-// The lines that a loop writes itself.
-const (
-	LogsNothing OwnLog = iota
-	LogsFailures
-	LogsFailuresAndRecovery
-)
 
 const (
 	// AtOnce as Kind.After makes the first report persistent. It suits a condition that cannot be transient.

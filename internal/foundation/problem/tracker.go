@@ -19,7 +19,6 @@ import (
 const (
 	defaultAfter   = 15 * time.Second
 	defaultExpires = 5 * time.Minute
-	warnInterval   = time.Minute // for each kind
 
 	maxSubjects     = 16 // for each kind; further ones are recorded once there is room
 	maxSubjectBytes = 256
@@ -39,13 +38,12 @@ type Tracker struct {
 // state holds the problems of one kind.
 type state struct {
 	Kind
-	failing  atomic.Bool // entries is not empty; spares a success the mutex
-	entries  []*entry    // oldest first
-	warnedAt time.Time
-	warned   bool // the log has the failure, but not yet its end
-	seen     bool // it has been persistent
+	failing atomic.Bool // entries is not empty; spares a success the mutex
+	entries []*entry    // oldest first
+	seen    bool        // it has been persistent
 
-	throttles map[time.Duration]*ratelimit.Throttle // by Failure.Every
+	loggedAt   time.Time           // of the last failure in the log
+	firstLines *ratelimit.Throttle // by entry.key
 }
 
 type entry struct {
@@ -53,6 +51,14 @@ type entry struct {
 	since, last       time.Time
 	count             uint64
 	expiry            *time.Timer
+	logged            bool // the log has a failure, so it also gets the recovery
+}
+
+// A failure holds the arguments of Report or Refuse.
+type failure struct {
+	key, subject string // failures with the same key share an entry
+	err          error
+	details      []any
 }
 
 // NewTracker returns a Tracker for the given kinds, which ignores other codes. The caller must call Stop.
@@ -60,7 +66,8 @@ func NewTracker(log *slog.Logger, kinds []Kind) *Tracker {
 	t := &Tracker{log: log, byCode: map[Code]*state{}}
 	for _, k := range kinds {
 		k.After, k.Expires = cmp.Or(k.After, defaultAfter), cmp.Or(k.Expires, defaultExpires)
-		s := &state{Kind: k, throttles: map[time.Duration]*ratelimit.Throttle{}}
+		k.Level, k.Repeat = cmp.Or(k.Level, slog.LevelWarn), cmp.Or(k.Repeat, logInterval)
+		s := &state{Kind: k, firstLines: ratelimit.NewThrottle(logInterval)}
 		t.kinds, t.byCode[k.Code] = append(t.kinds, s), s
 	}
 	return t
@@ -77,18 +84,21 @@ func (t *Tracker) Stop() {
 }
 
 // Report records the result of a loop's attempt. The subject names the party, if the loop has several, or is empty. A nil error
-// ends that subject's problem, and is cheap. A canceled attempt has no result, and is ignored. Report may write to the log.
-func (t *Tracker) Report(code Code, subject string, err error) {
+// ends that subject's problem, and is cheap. A canceled attempt has no result, and is ignored.
+// details are further keys and values for the log line of a failure.
+func (t *Tracker) Report(code Code, subject string, err error, details ...any) {
 	key := shorten.Text(subject, maxSubjectBytes)
 	if err == nil {
 		t.end(code, func(e *entry) bool { return e.key == key })
 	} else if !errors.Is(err, context.Canceled) {
-		t.fail(code, key, subject, err)
+		t.fail(code, failure{key: key, subject: subject, err: err, details: details})
 	}
 }
 
 // Refuse records that a listener refused a peer. All peers share one problem, which names the last of them.
-func (t *Tracker) Refuse(code Code, peer string, err error) { t.fail(code, "", peer, err) }
+func (t *Tracker) Refuse(code Code, peer string, err error) {
+	t.fail(code, failure{subject: peer, err: err})
+}
 
 // Forget ends all problems of a kind, as when its loop stops with the leader's term.
 func (t *Tracker) Forget(code Code) { t.end(code, func(*entry) bool { return true }) }
@@ -100,23 +110,20 @@ func (t *Tracker) state(code Code) *state {
 	return t.byCode[code]
 }
 
-func (t *Tracker) fail(code Code, key, subject string, err error) {
+func (t *Tracker) fail(code Code, f failure) {
 	s := t.state(code)
 	if s == nil {
 		return
 	}
-	subject, text := shorten.Text(Redact(subject), maxSubjectBytes), shorten.WithEllipsis(Redact(err.Error()), maxErrorBytes)
-	if p, warn := t.record(s, key, subject, text); warn {
-		attrs := []any{Attribute, string(code), "for", p.Last.Sub(p.Since).Round(time.Second), "failures", p.Count, "error", p.Error}
-		if p.Subject != "" {
-			attrs = slices.Insert(attrs, 2, "subject", any(p.Subject))
-		}
-		t.log.Warn(p.Summary, attrs...)
+	subject := shorten.Text(Redact(f.subject), maxSubjectBytes)
+	text := shorten.WithEllipsis(Redact(f.err.Error()), maxErrorBytes)
+	if p, due := t.record(s, f.key, subject, text); due {
+		t.logFailure(s, p, f.details)
 	}
 }
 
-// record adds a failure, and returns the problem if a warning is due.
-func (t *Tracker) record(s *state, key, subject, text string) (_ Problem, warn bool) {
+// record adds a failure, and returns the problem if a log line is due.
+func (t *Tracker) record(s *state, key, subject, text string) (_ Problem, due bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
@@ -132,11 +139,12 @@ func (t *Tracker) record(s *state, key, subject, text string) (_ Problem, warn b
 	e := s.entries[i]
 	e.subject, e.err, e.last, e.count = strings.Clone(subject), text, now, e.count+1
 	e.expiry.Reset(s.Expires)
-	if !s.persists(e) || t.cause(s) != "" || now.Sub(s.warnedAt) < warnInterval {
+	if !t.lineIsDue(s, e) {
 		return Problem{}, false
 	}
-	s.warnedAt, s.warned = now, true
-	return t.describe(s, e), s.OwnLog == LogsNothing
+	s.loggedAt = now
+	e.logged = true
+	return t.describe(s, e), true
 }
 
 func (t *Tracker) end(code Code, ended func(*entry) bool) {
@@ -145,24 +153,29 @@ func (t *Tracker) end(code Code, ended func(*entry) bool) {
 		return
 	}
 	t.mu.Lock()
-	s.remove(ended)
-	recovered := s.warned && !slices.ContainsFunc(s.entries, s.persists)
-	s.warned = s.warned && !recovered
+	var recovered []Problem
+	for _, e := range s.remove(ended) {
+		if e.logged {
+			recovered = append(recovered, t.describe(s, e))
+		}
+	}
 	t.mu.Unlock()
-	if recovered && s.OwnLog != LogsFailuresAndRecovery {
-		t.log.Info("problem has ended", Attribute, string(code))
+	for _, p := range recovered {
+		t.logRecovery(p)
 	}
 }
 
-func (s *state) remove(ended func(*entry) bool) {
+func (s *state) remove(ended func(*entry) bool) (removed []*entry) {
 	s.entries = slices.DeleteFunc(s.entries, func(e *entry) bool {
 		if !ended(e) {
 			return false
 		}
 		e.expiry.Stop()
+		removed = append(removed, e)
 		return true
 	})
 	s.failing.Store(len(s.entries) > 0)
+	return removed
 }
 
 func (s *state) persists(e *entry) bool { return e.last.Sub(e.since) >= s.After }

@@ -36,10 +36,10 @@ func withTracker(t *testing.T, test func(f *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t}
 		f.Tracker = NewTracker(slog.New(slog.NewTextHandler(f, nil)), []Kind{
-			{Code: "join", Summary: "cannot join"},
-			{Code: "rpc", Summary: "cannot reach a server", Causes: []Code{"join"}},
-			{Code: "backup", Summary: "backups fail", After: AtOnce, Expires: Never, OwnLog: LogsFailures},
-			{Code: "address", Summary: "address is lost", After: AtOnce, OwnLog: LogsFailuresAndRecovery},
+			{Code: "join", Summary: "cannot join", Quiet: true},
+			{Code: "rpc", Summary: "cannot reach a server", Causes: []Code{"join"}, Quiet: true},
+			{Code: "backup", Summary: "backups fail", After: AtOnce, Expires: Never, Level: slog.LevelError, Repeat: time.Hour},
+			{Code: "watch", Summary: "watch fails", Causes: []Code{"join"}},
 		})
 		defer f.Stop()
 		test(f)
@@ -90,7 +90,7 @@ func TestWarnsAfterRepeatedFailuresAndLogsTheRecovery(t *testing.T) {
 			`WARN msg="cannot join" problem=join for=1m15s failures=77 error="connection refused"`)
 		f.wantGauges(map[Code]int{"join": 1})
 		f.Report("join", "", nil)
-		f.wantLog(`INFO msg="problem has ended" problem=join`)
+		f.wantLog(`INFO msg="problem has ended" problem=join for=1m15s failures=77`)
 		f.wantGauges(map[Code]int{"join": 0})
 		if all := f.List(); len(all) != 0 {
 			f.t.Errorf("after the recovery: %+v", all)
@@ -112,19 +112,20 @@ func TestBriefFailuresStayQuiet(t *testing.T) {
 	})
 }
 
-func TestPeersShareOneWarningButRecoverSeparately(t *testing.T) {
+func TestSubjectsFailAndRecoverSeparately(t *testing.T) {
 	withTracker(t, func(f *fixture) {
 		everySecond(time.Minute, func() {
 			f.Report("rpc", "a", errRefused)
 			f.Report("rpc", "b", errRefused)
 			f.Report("rpc", "c", nil)
 		})
-		f.wantLog(`WARN msg="cannot reach a server" problem=rpc subject=a for=15s failures=16 error="connection refused"`)
+		f.wantLog(`WARN msg="cannot reach a server" problem=rpc subject=a for=15s failures=16 error="connection refused"`,
+			`WARN msg="cannot reach a server" problem=rpc subject=b for=15s failures=16 error="connection refused"`)
 		f.wantGauges(map[Code]int{"rpc": 2})
 		f.Report("rpc", "a", nil)
-		f.wantLog()
+		f.wantLog(`INFO msg="problem has ended" problem=rpc subject=a for=1m0s failures=61`)
 		f.Forget("rpc")
-		f.wantLog(`INFO msg="problem has ended" problem=rpc`)
+		f.wantLog(`INFO msg="problem has ended" problem=rpc subject=b for=1m0s failures=61`)
 	})
 }
 
@@ -141,7 +142,7 @@ func TestOnlyTheRootCauseWarns(t *testing.T) {
 		}
 		f.Report("join", "", nil)
 		f.Report("rpc", "a", errRefused)
-		f.wantLog(`INFO msg="problem has ended" problem=join`,
+		f.wantLog(`INFO msg="problem has ended" problem=join for=15s failures=16`,
 			`WARN msg="cannot reach a server" problem=rpc subject=a for=15s failures=17 error="connection refused"`)
 	})
 }
@@ -159,23 +160,10 @@ func TestRefusedPeersAreOneCountThatExpires(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		f.wantLog(`WARN msg="cannot reach a server" problem=rpc subject=last for=4m0s failures=1001 error="connection refused"`,
-			`INFO msg="problem has ended" problem=rpc`)
+			`INFO msg="problem has ended" problem=rpc subject=last for=4m0s failures=1001`)
 		if all := f.List(); len(all) != 0 {
 			f.t.Errorf("after five minutes: %+v", all)
 		}
-	})
-}
-
-func TestLoopThatLogsGetsNoSecondLine(t *testing.T) {
-	withTracker(t, func(f *fixture) {
-		f.Report("address", "", errRefused)
-		f.Report("address", "", nil)
-		f.Report("backup", "", errRefused)
-		time.Sleep(48 * time.Hour)
-		f.wantLog()
-		f.wantGauges(map[Code]int{"backup": 1})
-		f.Report("backup", "", nil)
-		f.wantLog(`INFO msg="problem has ended" problem=backup`)
 	})
 }
 
@@ -212,7 +200,7 @@ func TestTextOfPeersStaysText(t *testing.T) {
 
 func TestStoppedAndNilTrackersRecordNothing(t *testing.T) {
 	withTracker(t, func(f *fixture) {
-		f.Report("backup", "", errRefused)
+		f.Report("join", "", errRefused)
 		f.Stop()
 		for _, tracker := range []*Tracker{nil, f.Tracker} {
 			tracker.Report("backup", "", errRefused)
@@ -224,4 +212,14 @@ func TestStoppedAndNilTrackersRecordNothing(t *testing.T) {
 			f.t.Errorf("list: %+v", all)
 		}
 	})
+}
+
+func TestProblemNeedsActionLikeItsKind(t *testing.T) {
+	tracker := NewTracker(slog.New(slog.DiscardHandler), []Kind{{Code: "join", NeedsAction: true}, {Code: "rpc"}})
+	defer tracker.Stop()
+	tracker.Report("join", "", errRefused)
+	tracker.Report("rpc", "", errRefused)
+	if all := tracker.List(); !all[0].NeedsAction || all[1].NeedsAction {
+		t.Errorf("problems = %+v, want only the first to need action", all)
+	}
 }

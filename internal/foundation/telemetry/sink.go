@@ -176,7 +176,7 @@ func (s *sink) flush(ctx context.Context) {
 		}
 		s.close() // The collector may have moved, so the next flush dials again.
 	} else if err != nil {
-		s.fail("failed to send metrics", err)
+		s.fail(err)
 	} else {
 		s.problems.Report(problem.MetricsSinkFailed, s.protocol.name, nil)
 	}
@@ -191,18 +191,17 @@ func (s *sink) reconnect(ctx context.Context) bool {
 		return false
 	}
 	if err := s.connect(ctx); err != nil {
-		s.fail("failed to connect to metrics collector", err)
+		s.fail(err)
 		return false
 	}
 	return true
 }
 
-// fail closes the connection, logs err and postpones the next dial.
-func (s *sink) fail(msg string, err error) {
+// fail closes the connection, reports err and postpones the next dial.
+func (s *sink) fail(err error) {
 	s.close()
 	s.retryAt = time.Now().Add(redialAfter)
-	s.problems.Warn(s.log, problem.Failure{Code: problem.MetricsSinkFailed, Subject: s.protocol.name, Err: err},
-		msg, "to", s.protocol.name, "address", s.address, "error", err)
+	s.problems.Report(problem.MetricsSinkFailed, s.protocol.name, err, "address", s.address)
 }
 
 func (s *sink) send() error {

@@ -122,8 +122,6 @@ func (m *Manager) runSource(ctx context.Context, key sourceKey, s *source, run f
 		m.Problems.Report(problem.ProxyReadFailed, subject, err)
 		if s.fail(err) {
 			backoff.Reset()
-			problem.ProxyReadFailed.LogWarning(m.Log, "failed to read proxy configuration; retrying",
-				"query", key.name, "args", key.args, "datacenter", key.datacenter, "error", err)
 		}
 		if backoff.Sleep(ctx) != nil {
 			return

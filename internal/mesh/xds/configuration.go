@@ -1,7 +1,6 @@
 package xds
 
 import (
-	"cmp"
 	"errors"
 	"log/slog"
 	"reflect"
@@ -48,7 +47,7 @@ type configuration struct {
 	rejections resources.Rejections
 	trials     map[resources.Key]*trial
 
-	nack struct{ typeURL, text string } // the last rejection, until the proxy accepts a response of that type
+	nack struct{ typeURL, text, message string } // the last rejection, until the proxy accepts a response of that type
 }
 
 // newConfiguration returns a configuration that the caller must close.
@@ -108,8 +107,8 @@ func (c *configuration) receive(req *request) error {
 	rejected, err := c.delta.receive(req)
 	if rejected {
 		c.server.nacks.Add(1)
-		problem.ProxyConfigInvalid.LogError(c.log, "proxy rejected its configuration (NACK)", "type", req.GetTypeUrl(), "error", nackMessage(req))
-		text, _, _ := strings.Cut(nackMessage(req), "\n") // Envoy can go on to quote the resource, with its secrets
+		c.nack.message = nackMessage(req)
+		text, _, _ := strings.Cut(c.nack.message, "\n") // Envoy can go on to quote the resource, with its secrets
 		c.nack.typeURL, c.nack.text = req.GetTypeUrl(), "the proxy rejected it (NACK): "+shorten.WithEllipsis(text, 256)
 		c.report()
 	} else if c.nack.text != "" && req.GetResponseNonce() != "" && req.GetErrorDetail() == nil && req.GetTypeUrl() == c.nack.typeURL {
@@ -127,11 +126,15 @@ func (c *configuration) receive(req *request) error {
 
 // report records why the proxy does not have its current configuration, or that it does.
 func (c *configuration) report() {
-	var err error
-	if text := cmp.Or(c.failure, c.nack.text); text != "" {
-		err = errors.New(text)
+	problems := c.server.Problems
+	switch {
+	case c.failure != "":
+		problems.Report(problem.ProxyConfigInvalid, c.id.ID, errors.New("failed to generate it, so the proxy's listeners are removed: "+c.failure))
+	case c.nack.text != "":
+		problems.Report(problem.ProxyConfigInvalid, c.id.ID, errors.New(c.nack.text), "type", c.nack.typeURL, "nack", c.nack.message)
+	default:
+		problems.Report(problem.ProxyConfigInvalid, c.id.ID, nil)
 	}
-	c.server.Problems.Report(problem.ProxyConfigInvalid, c.id.ID, err)
 }
 
 func nackMessage(req *request) string {
@@ -188,7 +191,6 @@ func (c *configuration) failClosed(err error) {
 		c.delta.listeners.update(nil)
 		c.server.failures.Add(1)
 		c.report()
-		problem.ProxyConfigInvalid.LogError(c.log, "failed to generate Envoy configuration; the proxy's listeners are removed until this is fixed", "error", err)
 	}
 }
 

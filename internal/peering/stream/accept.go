@@ -45,7 +45,6 @@ func (m *Manager) serve(ctx context.Context, conn net.Conn, h *hello) {
 	}
 	if reply == denied {
 		m.Problems.Refuse(problem.PeeringRefused, conn.RemoteAddr().String(), errors.New("its peering token or secret is invalid, used or replaced"))
-		problem.PeeringRefused.LogWarning(m.Logger, "refused a peering connection with invalid credentials", "from", conn.RemoteAddr().String())
 	}
 	if writeFrame(conn, &reply) == nil && reply == accepted && h.Operation == opStream {
 		m.replicate(ctx, conn, &peering.Connect{ID: h.PeerID, StreamHash: peering.Hash(h.StreamSecret), Datacenter: h.Datacenter, Certificate: h.Certificate})

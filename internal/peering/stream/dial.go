@@ -136,9 +136,7 @@ func (m *Manager) dialLoop(ctx context.Context, p *peering.Peering, secret strin
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		err = m.withHint(p, err)
-		m.Problems.Warn(m.Logger, problem.Failure{Code: problem.PeeringFailed, Subject: p.Name, Err: err, Every: time.Minute, Key: string(peering.Hash(secret))},
-			"failed to connect to the peer; retrying", "peer", p.Name, "error", err)
+		m.Problems.Report(problem.PeeringFailed, p.Name, m.withHint(p, err))
 	}
 }
 

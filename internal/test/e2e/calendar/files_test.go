@@ -27,7 +27,7 @@ func TestFiles(t *testing.T) {
 
 	s.off(66*day, c.hosts()...) // open connections would hide the expiry
 	s.eventually("the server names its expired certificate", func() error {
-		return expect(strings.Contains(c.servers[0].agent.LatestLog(), "certificate has expired"), "it is not in the log")
+		return expect(strings.Contains(c.servers[0].agent.LatestLog(), "the certificate expired at"), "it is not in the log")
 	})
 	c.init("renew")
 	c.push(c.hosts()...)

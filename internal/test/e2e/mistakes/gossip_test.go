@@ -15,7 +15,7 @@ func gossipRows() []row {
 	key, otherKey := object{"encrypt": strings.Repeat("A", 43) + "="}, object{"encrypt": strings.Repeat("B", 42) + "A="}
 	joins := func(address string) object { return object{"retry_join": []string{address}} }
 	joinFails := func(name string, server, client object, cause string) row {
-		return row{name: name, code: problem.JoinFailed, cause: cause, command: "troubleshoot leader", log: "failed to join the cluster",
+		return row{name: name, code: problem.JoinFailed, cause: cause, command: "troubleshoot leader", log: "cannot join the cluster",
 			stage: func(s *site) (*host, func()) {
 				s.server(1, server).ready()
 				return s.client(2, client), nil
@@ -35,7 +35,7 @@ func gossipRows() []row {
 				server := s.host(1, object{"server": true, "bootstrap_expect": 1})
 				return s.client(2), func() { server.start() }
 			},
-			code: problem.JoinFailed, cause: "connection refused", command: leader, log: "failed to join the cluster",
+			code: problem.JoinFailed, cause: "connection refused", command: leader, log: "cannot join the cluster",
 		}, {
 			name: "rejoin without retry_join",
 			stage: func(s *site) (*host, func()) {
@@ -76,14 +76,14 @@ func gossipRows() []row {
 				})
 				return servers[0], func() { servers[1].start(); servers[2].start() }
 			},
-			code: problem.NoLeader, cause: "is unreachable", command: leader, log: "has no leader", never: "cannot join the cluster",
+			code: problem.NoLeader, cause: "is unreachable", command: leader, log: "has no leader", never: `cannot join the cluster \(`,
 		}, {
 			name: "a server restarts with another gossip key",
 			stage: func(s *site) (*host, func()) {
 				h := s.threeServers(object{"encrypt": key["encrypt"], "disable_keyring_file": true})[0]
 				return h.start(otherKey), func() { h.start(key) }
 			},
-			cause: "no installed keys could decrypt", command: leader, log: "failed to join the cluster.*no installed keys could decrypt",
+			cause: "no installed keys could decrypt", command: leader, log: "cannot join the cluster.*no installed keys could decrypt",
 		}, {
 			name: "WAN join with another gossip key",
 			stage: func(s *site) (*host, func()) {
@@ -125,7 +125,7 @@ func gossipRows() []row {
 				trust := object{"defaults": object{"ca_file": files["ca_file"], "verify_outgoing": true}}
 				return s.client(2, object{"auto_encrypt": object{"tls": true}, "tls": trust}), nil
 			},
-			code: problem.CredentialRequestFailed, cause: "10.0.0.1:8300", command: leader, prints: "allow_tls", log: "certificate request failed",
+			code: problem.CredentialRequestFailed, cause: "10.0.0.1:8300", command: leader, prints: "allow_tls", log: "cannot get a certificate",
 		},
 	}
 }

@@ -154,9 +154,9 @@ func (h *host) hasNoFindings() error {
 	return nil
 }
 
-// isTrackerLine reports whether a line is about a problem, other than the line with which a loop logs each attempt anyway.
+// isTrackerLine reports whether a line is about a problem that a healthy agent never logs. Others have a line for their first failure.
 func isTrackerLine(line string) bool {
-	return strings.Contains(line, "problem has ended") || slices.ContainsFunc(problem.Kinds(), func(k problem.Kind) bool {
-		return k.OwnLog == problem.LogsNothing && slices.Contains(strings.Fields(line), problem.Attribute+"="+string(k.Code))
+	return slices.ContainsFunc(problem.Kinds(), func(k problem.Kind) bool {
+		return (k.Quiet || k.After == problem.AtOnce) && slices.Contains(strings.Fields(line), problem.Attribute+"="+string(k.Code))
 	})
 }

@@ -25,7 +25,7 @@ func certificateRows() []row {
 			h := s.server(1, rpcTLS(s.certificate("ca", "client")))
 			return h, func() { h.start(rpcTLS(s.certificate("ca", "server"))) }
 		},
-		code: problem.CertificateInvalid, cause: `server\.dc1\.consul`, log: `not valid for a server`, command: "troubleshoot leader",
+		code: problem.CertificateInvalid, cause: `server\.dc1\.consul`, log: `server\.dc1\.consul`, command: "troubleshoot leader",
 	}, {
 		name: "mesh root expires soon",
 		stage: func(s *site) (*host, func()) {
@@ -36,7 +36,7 @@ func certificateRows() []row {
 				h.lictor("connect ca set-config -config-file=" + file)
 			}
 		},
-		code: problem.CertificateExpiring, cause: `mesh root is valid until`, log: `mesh root expires soon`, command: "troubleshoot leader",
+		code: problem.CertificateExpiring, cause: `mesh root is valid until`, log: `mesh root is valid until`, command: "troubleshoot leader",
 	}, {
 		name: "certificate is replaced without its key",
 		stage: func(s *site) (*host, func()) {
@@ -98,7 +98,7 @@ func loopRows() []row {
 		stage: func(s *site) (*host, func()) {
 			return s.server(1, object{"watches": []object{{"type": "nodes", "datacenter": "dc9", "args": []string{"true"}}}}).ready(), nil
 		},
-		code: problem.WatchFailed, cause: `(?i)no path to datacenter`, log: `watch query failed`,
+		code: problem.WatchFailed, cause: `(?i)no path to datacenter`, log: `(?i)no path to datacenter`,
 	}, {
 		name: "backup directory is a file",
 		stage: func(s *site) (*host, func()) {
@@ -113,6 +113,6 @@ func loopRows() []row {
 		stage: func(s *site) (*host, func()) {
 			return s.server(1, object{"telemetry": object{"statsite_address": "127.0.0.1:8125"}}), nil
 		},
-		code: problem.MetricsSinkFailed, cause: `connection refused`, log: `metrics collector`,
+		code: problem.MetricsSinkFailed, cause: `connection refused`, log: `metrics to a collector`,
 	}}
 }

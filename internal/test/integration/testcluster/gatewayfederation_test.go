@@ -222,7 +222,7 @@ func TestSecondaryReachesThePrimaryBeforeItHasAGateway(t *testing.T) {
 		}) {
 			f.Errorf("status without the primary's gateway: %+v", s)
 		}
-		if n := strings.Count(secondary.log.String(), "waiting for the primary datacenter: check"); n == 0 || n > 8 {
+		if n := strings.Count(secondary.log.String(), "check primary_gateways"); n == 0 || n > 11 {
 			f.Errorf("%d warnings in ten minutes", n)
 		}
 

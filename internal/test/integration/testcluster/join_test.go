@@ -58,7 +58,7 @@ func TestRetryJoinOfLoneServerIsQuiet(t *testing.T) {
 		s := c.addJoining("s1", true, "", 1)
 		c.Sleep(2 * time.Minute)
 		c.checkNoneExited()
-		if !s.IsLeader() || strings.Contains(s.log.String(), "failed to join") {
+		if !s.IsLeader() || strings.Contains(s.log.String(), "cannot join") {
 			t.Error("want a leader without join warnings")
 		}
 	})

@@ -75,7 +75,7 @@ func TestRollingRestartCausesNoPersistentRPCProblem(t *testing.T) {
 							c.Errorf("%s had %s when %s restarted", other.Name, k.Code, n.Name)
 						}
 					})
-					if text := other.log.String(); strings.Contains(text, "failures=") {
+					if text := other.log.String(); isTrackerLine(text) {
 						c.Errorf("%s warned when %s restarted:\n%s", other.Name, n.Name, text)
 					}
 				}
