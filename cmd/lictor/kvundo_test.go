@@ -71,10 +71,9 @@ func TestKVRollbackIsExactOrSaysSo(t *testing.T) {
 
 func TestKVImportMergesNoKeys(t *testing.T) {
 	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
-	for _, key := range []string{"app/\xfe", "app/\xff", "app/\uFFFD-valid", "app/plain"} {
-		a.expect(0, "Success", "kv put", key, "value")
-	}
-	exported := a.expect(0, "", "kv export app/")
+	// Consul and Lictor 0.12.0 export the keys app/\xfe and app/\xff under one name.
+	const exported = `[{"key": "app/\ufffd", "value": "MQ=="}, {"key": "app/\ufffd", "value": "Mg=="},
+		{"key": "app/\ufffd-valid", "value": "dmFsdWU="}, {"key": "app/plain", "value": "dmFsdWU="}]`
 	a.expect(1, "were not imported", "kv import -prefix=copy", exported)
 	if got := a.expect(0, "", "kv get -recurse copy/"); got != "copy/app/plain:value\ncopy/app/\uFFFD-valid:value\n" {
 		t.Errorf("imported %q", got)

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -55,4 +57,34 @@ func TestExportAndImport(t *testing.T) {
 	if _, out, _ := to.lictor("kv", "get", "-keys", "x"); out != "" {
 		t.Errorf("something was written: %s", out)
 	}
+}
+
+func TestExportsLeaveOutNamesThatAreNotUTF8(t *testing.T) {
+	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	for key, value := range map[string]string{"app/plain": "1", "app/\xfe": "2", "app/\uFFFD": "3", "app/caf\xe9": "4", "valid/\uFFFD": "5"} {
+		a.expect(0, "Success", "kv put", key, value)
+	}
+	exported := func(out string) map[string]string {
+		var entries []struct {
+			Key   string
+			Value []byte
+		}
+		if err := json.Unmarshal([]byte(out), &entries); err != nil {
+			t.Fatal(err)
+		}
+		values := map[string]string{}
+		for _, e := range entries {
+			values[e.Key] += string(e.Value)
+		}
+		return values
+	}
+	got := exported(a.expect(2, "are not UTF-8", "kv export app/"))
+	if want := map[string]string{"app/plain": "1", "app/\uFFFD": "3"}; !maps.Equal(got, want) {
+		t.Errorf("exported %q, want %q", got, want)
+	}
+	code, out, stderr := a.lictor("kv", "export", "valid/")
+	if code != 0 || stderr != "" || exported(out)["valid/\uFFFD"] != "5" {
+		t.Errorf("a valid name with U+FFFD: exit code %d:\n%s%s", code, out, stderr)
+	}
+	a.expect(2, "app/caf\uFFFD: its name is not valid UTF-8", "export", filepath.Join(t.TempDir(), "folder"))
 }
