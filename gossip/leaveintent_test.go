@@ -120,6 +120,22 @@ func TestLeaveIsQuickAndNoFailureDespiteLoss(t *testing.T) {
 	}
 }
 
+func TestLeaveIntentPrecedesGossip(t *testing.T) {
+	simulate(t, func(s *sim) {
+		s.cluster(6, nil)
+		time.Sleep(5 * time.Second)
+		left := make(chan error, 1)
+		go func() { left <- s.pools[0].Leave(s.t.Context()) }()
+		time.Sleep(10 * time.Millisecond)
+		if !all(s.pools, func(p *Pool) bool { return statusOf(p, "node0") == StatusLeaving })() {
+			s.t.Error("not all members have the intent")
+		}
+		if err := <-left; err != nil {
+			s.t.Error(err)
+		}
+	})
+}
+
 func TestForceLeaveIsQuick(t *testing.T) {
 	simulate(t, func(s *sim) {
 		s.cluster(12, nil)
