@@ -30,7 +30,8 @@ func (a *Agent) LogStartup() {
 		return
 	}
 	a.tasks.Go(func() {
-		if a.pools.awaitClusterID(); a.pools.active() {
+		a.pools.awaitClusterID()
+		if a.pools.active() {
 			a.logStartup()
 		}
 	})
