@@ -12,8 +12,22 @@ import (
 // token, used if the definition has none. The check is persisted before RegisterCheck returns.
 func (s *registrar) RegisterCheck(ctx context.Context, d *catalog.CheckDefinition, token string) error {
 	d = normalizeCheck(d)
+	if err := refuseReservedCheck(d); err != nil {
+		return err
+	}
 	affected := func() []key { return s.table.checkKeys(d) }
 	return s.changeAndSync(ctx, affected, func() error { return s.addCheck(d, token, API) })
+}
+
+// refuseReservedCheck refuses the ID of the check that the leader maintains for each node. A service's token could otherwise
+// remove that check, which ends every session on the node.
+func refuseReservedCheck(checks ...*catalog.CheckDefinition) error {
+	for _, d := range checks {
+		if d.ID == serfHealth {
+			return rpc.Errorf(rpc.Invalid, "Invalid check: the ID %q belongs to the node's own check: use another ID", serfHealth)
+		}
+	}
+	return nil
 }
 
 // addCheck persists a check, adds it to the table and starts it. The caller holds the ID locks.
