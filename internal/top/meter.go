@@ -7,6 +7,7 @@ package top
 
 import (
 	"hash/maphash"
+	"strings"
 	"sync"
 	"time"
 )
@@ -99,11 +100,15 @@ func (m *Meter) add(r *Request, c *counts) {
 	}
 	s.pending.total.add(c)
 	for d, name := range names {
-		if name == "" {
+		pending := &s.pending.sketches[d]
+		if name == "" || pending.addKnown(name, c) {
 			continue
 		}
-		pending := &s.pending.sketches[d]
-		if pending.add(name, description[d], c); len(pending.entries) == shardCapacity {
+		if d != tokens { // any other name may be a part of a long key or URL
+			name = strings.Clone(name)
+		}
+		pending.insert(name, description[d], c)
+		if len(pending.entries) == shardCapacity {
 			m.flushDimension(&s.pending, d)
 		}
 	}

@@ -168,19 +168,19 @@ func BenchmarkAccounting(b *testing.B) {
 		b.Fatal(err)
 	}
 	tx := local.DB().Write(1)
-	var benchSecret string
-	for i := range 1000 {
-		benchSecret = fmt.Sprintf("%08x-5555-4444-8888-123456789abc", uint32(i)*2654435761)
-		aclstore.Tokens.Insert(tx, &aclstore.Token{AccessorID: "a" + benchSecret[1:], SecretID: benchSecret})
+	secrets := make([]string, 1000)
+	for i := range secrets {
+		secrets[i] = fmt.Sprintf("%08x-5555-4444-8888-123456789abc", uint32(i)*2654435761)
+		aclstore.Tokens.Insert(tx, &aclstore.Token{AccessorID: "a" + secrets[i][1:], SecretID: secrets[i]})
 	}
 	tx.Commit()
 	identify := func(secret string) (string, string) { return StoredToken(local.DB(), secret) }
-	for _, names := range []int{1, 100_000} {
-		keys := make([]string, names)
+	for _, names := range []struct{ prefixes, tokens int }{{1, 1}, {2000, 200}, {100_000, 1}} {
+		keys := make([]string, names.prefixes)
 		for i := range keys {
 			keys[i] = fmt.Sprintf("app/%d/key", i)
 		}
-		b.Run(fmt.Sprint("prefixes=", names), func(b *testing.B) {
+		b.Run(fmt.Sprintf("prefixes=%d/tokens=%d", names.prefixes, names.tokens), func(b *testing.B) {
 			m := NewMeter("s1", identify)
 			r := new(http.Request)
 			b.ReportAllocs()
@@ -188,7 +188,7 @@ func BenchmarkAccounting(b *testing.B) {
 				trace := m.Start(context.Background(), "192.0.2.1", "")
 				trace.AddBytes(20)
 				r = r.WithContext(trace)
-				QueryTracer{}.Read(r.Context(), kv.GetQuery.Name, benchSecret, kv.Get{Key: keys[i%names]}, false)
+				QueryTracer{}.Read(r.Context(), kv.GetQuery.Name, secrets[i%names.tokens], kv.Get{Key: keys[i%len(keys)]}, false)
 				trace.AddBytes(200)
 				trace.End()
 			}

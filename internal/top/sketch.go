@@ -1,9 +1,6 @@
 package top
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // The measures that are added up over the window.
 const (
@@ -42,21 +39,33 @@ type sketchEntry struct {
 	scores            counts // counts, less what pruning has subtracted
 }
 
+// add counts a name, and may retain it.
 func (s *sketch) add(name, description string, c *counts) {
-	i, ok := s.index[name]
-	if !ok {
-		if s.index == nil {
-			s.index = map[string]int{}
-		}
-		if len(s.entries) == sketchCapacity {
-			s.prune()
-		}
-		i, name = len(s.entries), strings.Clone(name) // name may be a part of a long key
-		s.index[name] = i
-		s.entries = append(s.entries, sketchEntry{name: name, description: description})
+	if !s.addKnown(name, c) {
+		s.insert(name, description, c)
 	}
-	s.entries[i].counts.add(c)
-	s.entries[i].scores.add(c)
+}
+
+// addKnown counts a name and reports true, if the sketch has it.
+func (s *sketch) addKnown(name string, c *counts) bool {
+	i, known := s.index[name]
+	if known {
+		s.entries[i].counts.add(c)
+		s.entries[i].scores.add(c)
+	}
+	return known
+}
+
+// insert counts and retains a name that the sketch lacks.
+func (s *sketch) insert(name, description string, c *counts) {
+	if s.index == nil {
+		s.index = map[string]int{}
+	}
+	if len(s.entries) == sketchCapacity {
+		s.prune()
+	}
+	s.index[name] = len(s.entries)
+	s.entries = append(s.entries, sketchEntry{name: name, description: description, counts: *c, scores: *c})
 }
 
 // prune frees at least half of the sketch. For each measure, it subtracts the score that ranks just below sketchRank from all

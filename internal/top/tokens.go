@@ -28,7 +28,7 @@ func StoredToken(db *state.DB, secret string) (accessor, description string) {
 type tokenCache struct {
 	identify Identify // nil if ACLs are disabled
 	seed     maphash.Seed
-	entries  [256]atomic.Pointer[cachedToken]
+	entries  [4096]atomic.Pointer[cachedToken]
 }
 
 type cachedToken struct {
