@@ -71,17 +71,20 @@ func loadFolder(dir string, progress *cli.Progress) (*folder, error) {
 	}
 	defer root.Close()
 	f := &folder{dir: dir, keys: map[string][]byte{}, policies: map[string]*policyFile{}, entries: map[string]*entryFile{}}
-	var faults []error
 	w := &walker{root: root, enter: checkSubfolder}
-	w.visit = func(file string, read func() ([]byte, error)) error {
+	w.wants = func(file string) (bool, error) {
 		progress.Add(1)
-		return f.add(file, read)
+		return definesObject(file)
 	}
-	w.fault = func(name string, err error) {
-		faults = append(faults, fmt.Errorf("%s: %s", f.shown(name), oneLine(withoutPath(err))))
-	}
-	if err := w.walk(".", nil); err != nil {
-		w.fault(".", err)
+	var faults []error
+	for _, file := range w.readAll() {
+		err := file.err
+		if err == nil {
+			err = f.add(file.name, file.content)
+		}
+		if err != nil {
+			faults = append(faults, fmt.Errorf("%s: %s", f.shown(file.name), oneLine(withoutPath(err))))
+		}
 	}
 	return f, errors.Join(faults...)
 }
@@ -101,25 +104,27 @@ func checkSubfolder(dir string) error {
 	return fmt.Errorf("unknown folder: only %s, %s and %s are allowed here", keysDir, policiesDir, entriesDir)
 }
 
-// add validates a file and records its object.
-func (f *folder) add(file string, read func() ([]byte, error)) error {
-	top, rest, inSubfolder := strings.Cut(file, "/")
+// definesObject reports whether a file defines an object. It refuses a file of an unknown type.
+func definesObject(file string) (bool, error) {
+	top, _, inSubfolder := strings.Cut(file, "/")
 	extension := path.Ext(file)
 	switch {
 	case !inSubfolder, top != keysDir && extension == ".md":
-		return nil
+		return false, nil
 	case top != keysDir && extension != ".hcl" && extension != ".json":
-		return errors.New("the name must end with .hcl or .json")
+		return false, errors.New("the name must end with .hcl or .json")
 	}
-	content, err := read()
-	if err != nil {
-		return err
-	}
+	return true, nil
+}
+
+// add validates a file and records its object.
+func (f *folder) add(file string, content []byte) error {
+	top, rest, _ := strings.Cut(file, "/")
 	switch top {
 	case keysDir:
 		return f.addKey(rest, content)
 	case policiesDir:
-		return f.addPolicy(file, strings.TrimSuffix(rest, extension), content)
+		return f.addPolicy(file, strings.TrimSuffix(rest, path.Ext(file)), content)
 	}
 	return f.addEntry(file, content)
 }

@@ -9,6 +9,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -16,6 +18,8 @@ const (
 	maxFileSize = 64 << 20
 	// maxVisits limits the files and folders of a walk, which links can multiply.
 	maxVisits = 2_000_000
+	// parallelFiles limits the reads in flight. A file that is not in the page cache costs a round trip to the disk.
+	parallelFiles = 16
 )
 
 var errTooManyFiles = fmt.Errorf("more than %d files and folders: split the folder", maxVisits)
@@ -25,18 +29,34 @@ func isIgnored(name string) bool {
 	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") || (strings.HasPrefix(name, "#") && strings.HasSuffix(name, "#"))
 }
 
-// A walker visits the files below a root in the order of their names. It follows the links that stay inside the root.
-// Paths have slashes, and are relative to the root.
+// A foundFile is the content of a file, or the error of a file or folder. Its name has slashes, and is relative to the root.
+type foundFile struct {
+	name    string
+	content []byte
+	err     error
+}
+
+// A walker reads the files below a root. It follows the links that stay inside the root.
 type walker struct {
 	root *os.Root
 	// enter returns an error for a folder that must not exist.
 	enter func(dir string) error
-	// visit takes a file. It calls read only if it needs the content.
-	visit func(file string, read func() ([]byte, error)) error
-	// fault takes each error, after which the walk continues.
-	fault func(name string, err error)
+	// wants reports whether a file must be read, or returns an error if it must not exist.
+	wants func(file string) (bool, error)
 
 	visits int
+	found  []*foundFile // complete once reads has ended
+	reads  errgroup.Group
+}
+
+// readAll returns the wanted files and all errors, in the order of their names.
+func (w *walker) readAll() []*foundFile {
+	w.reads.SetLimit(parallelFiles)
+	if err := w.walk(".", nil); err != nil {
+		w.found = append(w.found, &foundFile{name: ".", err: err})
+	}
+	_ = w.reads.Wait() // each file has its own error
+	return w.found
 }
 
 // walk visits the files below dir. ancestors are the folders that lead to it.
@@ -68,7 +88,7 @@ func (w *walker) walk(dir string, ancestors []fs.FileInfo) error {
 			return err
 		}
 		if err != nil {
-			w.fault(name, err)
+			w.found = append(w.found, &foundFile{name: name, err: err})
 		}
 	}
 	return nil
@@ -80,18 +100,17 @@ func (w *walker) child(parent *os.Root, name string, mode fs.FileMode, ancestors
 	if w.visits > maxVisits {
 		return errTooManyFiles
 	}
-	read := func() ([]byte, error) { return readFile(parent, path.Base(name)) } // saves a system call for each ancestor
+	relative := path.Base(name) // saves a system call for each ancestor
 	if mode&fs.ModeSymlink != 0 {
 		target, err := w.root.Stat(name)
 		if err != nil {
 			return fmt.Errorf("a link must be relative and lead to a file or folder inside the applied folder: %w", withoutPath(err))
 		}
-		mode = target.Mode()
-		read = func() ([]byte, error) { return readFile(w.root, name) }
+		mode, parent, relative = target.Mode(), w.root, name
 	}
 	switch {
 	case mode.IsRegular():
-		return w.visit(name, read)
+		return w.startRead(parent, relative, name)
 	case !mode.IsDir():
 		return errors.New("not a regular file")
 	}
@@ -101,12 +120,26 @@ func (w *walker) child(parent *os.Root, name string, mode fs.FileMode, ancestors
 	return w.walk(name, ancestors)
 }
 
-func readFile(root *os.Root, name string) ([]byte, error) {
-	file, err := root.Open(name)
-	if err != nil {
-		return nil, err
+// startRead opens a file if it is wanted, and reads it in the background. relative is its path in parent.
+func (w *walker) startRead(parent *os.Root, relative, name string) error {
+	if wanted, err := w.wants(name); !wanted {
+		return err
 	}
-	defer file.Close()
+	file, err := parent.Open(relative)
+	if err != nil {
+		return err
+	}
+	found := &foundFile{name: name}
+	w.found = append(w.found, found)
+	w.reads.Go(func() error {
+		defer file.Close()
+		found.content, found.err = readLimited(file)
+		return nil
+	})
+	return nil
+}
+
+func readLimited(file io.Reader) ([]byte, error) {
 	content, err := io.ReadAll(io.LimitReader(file, maxFileSize+1))
 	if len(content) > maxFileSize {
 		return nil, fmt.Errorf("larger than %d MiB", maxFileSize>>20)
