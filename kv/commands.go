@@ -137,7 +137,9 @@ func RemoveTree(tx *state.Tx, prefix string) Removal {
 	var hold revision.TreeHold
 	Entries.DeleteFunc(tx, prefix, func(e *Entry) bool {
 		removal.Count++
-		hold.Pin(tx, e.InitialRevision())
+		if setting := revision.SettingFor(tx, e.Key); setting != nil {
+			hold.Pin(tx, setting, e.InitialRevision())
+		}
 		recordRemoval(tx, e)
 		return true
 	})

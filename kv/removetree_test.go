@@ -64,7 +64,9 @@ func TestRemoveTreeEqualsRemovingEachKey(t *testing.T) {
 		want := stateAfter(func(tx *state.Tx) {
 			var hold revision.TreeHold
 			for e := range kv.Entries.Prefix(tx, "id", prefix) {
-				hold.Pin(tx, e.InitialRevision())
+				if setting := revision.SettingFor(tx, e.Key); setting != nil {
+					hold.Pin(tx, setting, e.InitialRevision())
+				}
 				kv.Remove(tx, e.Key)
 			}
 			hold.Finish(tx, prefix)

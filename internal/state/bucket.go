@@ -125,7 +125,7 @@ func (b *bucket) overfull() bool {
 
 // burst divides the rows by the first byte in which their keys differ. A key that ends before that byte gets its own bucket.
 func (b *bucket) burst() []*bucket {
-	rows := slices.Collect(b.all())
+	rows := slices.AppendSeq(make([]record, 0, maxBucketRows+1), b.all())
 	shared := commonPrefix(string(rows[0].suffix), string(rows[len(rows)-1].suffix))
 	var parts []*bucket
 	for _, r := range rows {

@@ -18,12 +18,13 @@ const releaseDelay = time.Second
 // versions, and the collector would let it grow by up to half of that. Afterwards the old rows are returned to the OS.
 type conserver struct {
 	replaced int           // by the current command
+	growing  bool          // see Tx.Grows
 	finished chan struct{} // nil unless conserving; closing it ends the goroutine that count has started
 }
 
 // count notes one replaced node or leaf. A nil *conserver does nothing.
 func (c *conserver) count() {
-	if c == nil || c.finished != nil {
+	if c == nil || c.growing || c.finished != nil {
 		return
 	}
 	c.replaced++
@@ -38,6 +39,15 @@ func (c *conserver) count() {
 		time.Sleep(releaseDelay)
 		done()
 	}()
+}
+
+// Grows notes that the current command adds more rows than it removes, so that it does not conserve memory. Most of its allocations
+// stay in use, and frequent collections would only multiply its CPU time.
+func (tx *Tx) Grows() {
+	if c := tx.writing().conserver; c != nil {
+		c.finish()
+		c.growing = true
+	}
 }
 
 // finish ends a transaction.

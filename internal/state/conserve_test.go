@@ -58,6 +58,18 @@ func TestOnlyLargeCommandsConserveMemory(t *testing.T) {
 				end(tx)
 				time.Sleep(releaseDelay)
 				expect("after a small transaction", 2)
+
+				tx = db.Write(4)
+				tx.Grows()
+				replaceLeaves(tx, largeCommand)
+				expect("in a command that adds rows", 2)
+				tx.Advance(5)
+				replaceLeaves(tx, largeCommand)
+				expect("in the next command", 3)
+				tx.Grows()
+				time.Sleep(releaseDelay)
+				expect("once that command adds rows", 4)
+				end(tx)
 			})
 		})
 	}

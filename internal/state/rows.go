@@ -91,6 +91,16 @@ func (t *Table[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
 	}
 }
 
+// List returns the rows that Prefix would yield. Unlike Prefix, it does not make the next write copy its path in the tree.
+func (t *Table[T]) List(tx *Tx, index, prefix string) (rows []*T) {
+	slot, _ := t.indexSlot(tx, index)
+	tx.seek(slot, tx.root(slot), prefix).walk(func(row any) bool {
+		rows = append(rows, counted[T](tx.work, row))
+		return true
+	})
+	return rows
+}
+
 // From iterates over the rows whose primary key is at least key. It is not watched.
 func (t *Table[T]) From(tx *Tx, key string) iter.Seq[*T] {
 	root := tx.frozenRoot(t.slot(tx))

@@ -30,7 +30,7 @@ func (tx *Tx) Applied() uint64 { return tx.applied }
 func (tx *Tx) Advance(index uint64) {
 	tx.index = index
 	e := tx.writing()
-	e.conserver.replaced = 0
+	e.conserver.replaced, e.conserver.growing = 0, false
 	e.queue = eventQueue{}
 }
 

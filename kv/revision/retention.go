@@ -11,6 +11,7 @@ import (
 // Record stores a change of a key to which s applies. before is the previous value, or nil for a new key. after needs no index,
 // time or accessor. Of several changes in one transaction, the last one is retained.
 func (s *Setting) Record(tx *state.Tx, before *Revision, after Revision) {
+	tx.Grows()
 	now := s.now(tx)
 	before, after = s.storable(tx, before), *s.storable(tx, &after)
 	stored := recordsOf(tx, after.Key)
@@ -91,7 +92,7 @@ func (s *Setting) append(tx *state.Tx, stored []*record, next *record, created b
 
 // SetOp changes the Op of the revision that the current command recorded for a key, if any.
 func SetOp(tx *state.Tx, key, op string) {
-	if r := records.Get(tx, exact(key)+sortable(tx.Index())); r != nil {
+	if r := records.Get(tx, recordID(key, tx.Index())); r != nil {
 		changed := *r
 		changed.Revision.Op = op
 		records.Insert(tx, &changed)
@@ -156,7 +157,7 @@ func (s *Setting) HasExpired(tx *state.Tx, now int64) bool {
 func (s *Setting) EvictOldest(tx *state.Tx) {
 	r := s.oldest(tx, ordinary, large, held)
 	remove(tx, r)
-	dropLeadingDeletions(tx, r.Revision.Key)
+	dropLeadingDeletions(tx, recordsOf(tx, r.Revision.Key))
 }
 
 // oldest returns the oldest record of the given classes, or nil.
@@ -198,7 +199,7 @@ func (s *Setting) evict(tx *state.Tx, victim *record) {
 			count++
 		}
 	}
-	dropLeadingDeletions(tx, victim.Revision.Key)
+	dropLeadingDeletions(tx, recordsOf(tx, victim.Revision.Key))
 	if s.usage(tx).Started != nil {
 		now := s.now(tx)
 		changeUsage(tx, s.Prefix, func(u *usage) { u.Evicted, u.EvictedAt = u.Evicted+count, max(u.EvictedAt, now) })
@@ -207,15 +208,17 @@ func (s *Setting) evict(tx *state.Tx, victim *record) {
 
 func (s *Setting) limitCount(tx *state.Tx, key string) {
 	stored := recordsOf(tx, key)
-	for _, r := range stored[:max(0, len(stored)-s.MaxRevisions)] {
+	excess := max(0, len(stored)-s.MaxRevisions)
+	for _, r := range stored[:excess] {
 		remove(tx, r)
 	}
-	dropLeadingDeletions(tx, key)
+	dropLeadingDeletions(tx, stored[excess:])
 }
 
-// dropLeadingDeletions removes deletions that no value precedes, so that every deleted key with revisions can be restored.
-func dropLeadingDeletions(tx *state.Tx, key string) {
-	for r := range records.Prefix(tx, "id", exact(key)) {
+// dropLeadingDeletions removes deletions that no value precedes, so that every deleted key with revisions can be restored. stored
+// holds the records of one key.
+func dropLeadingDeletions(tx *state.Tx, stored []*record) {
+	for _, r := range stored {
 		if !r.Revision.Deleted() {
 			return
 		}
@@ -224,11 +227,18 @@ func dropLeadingDeletions(tx *state.Tx, key string) {
 }
 
 func put(tx *state.Tx, r *record) {
-	if old := records.Get(tx, exact(r.Revision.Key)+sortable(r.Revision.Index)); old != nil {
+	old := records.Get(tx, r.id())
+	if old != nil && old.Prefix != r.Prefix {
 		changeUsage(tx, old.Prefix, func(u *usage) { u.add(old, -1) })
+		old = nil
 	}
 	records.Insert(tx, r)
-	changeUsage(tx, r.Prefix, func(u *usage) { u.add(r, 1) })
+	changeUsage(tx, r.Prefix, func(u *usage) {
+		if old != nil {
+			u.add(old, -1)
+		}
+		u.add(r, 1)
+	})
 }
 
 func remove(tx *state.Tx, r *record) {

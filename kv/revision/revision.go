@@ -150,19 +150,26 @@ type mark struct {
 var (
 	settings = state.NewTable("kv-history-settings", func(s *Setting) string { return exact(s.Prefix) })
 	usages   = state.NewTable("kv-history-usage", func(u *usage) string { return exact(u.Prefix) })
-	records  = state.NewTable("kv-history", func(r *record) string { return exact(r.Revision.Key) + sortable(r.Revision.Index) },
+	records  = state.NewTable("kv-history", (*record).id,
 		state.Index[record]{Name: "age", Keys: state.One(func(r *record) string {
 			return classKey(r.Prefix, r.Class) + sortable(uint64(r.Since)) + sortable(r.Revision.Index)
 		})})
 )
 
+func (r *record) id() string { return recordID(r.Revision.Key, r.Revision.Index) }
+
+func recordID(key string, index uint64) string { return escape(key) + keyEnd + sortable(index) }
+
+// keyEnd follows an escaped key.
+const keyEnd = "\x00\x00"
+
 // escape and exact replace state.Key, because KV keys may contain NUL. Both preserve order.
 func escape(prefix string) string { return strings.ReplaceAll(prefix, "\x00", "\x00\x01") }
-func exact(key string) string     { return escape(key) + "\x00\x00" }
+func exact(key string) string     { return escape(key) + keyEnd }
 
 func classKey(prefix string, c class) string { return exact(prefix) + string([]byte{byte(c)}) }
 
-func sortable(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
+func sortable(n uint64) string { return string(binary.BigEndian.AppendUint64(make([]byte, 0, 8), n)) }
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{settings, usages, records} }
@@ -210,6 +217,24 @@ func Count(tx *state.Tx, prefix string) (n int) {
 	return n
 }
 
+// CountHeld is Count for the revisions that are exempt from MaxBytes.
+func CountHeld(tx *state.Tx, prefix string) (n int) {
+	for r := range records.Prefix(tx, "id", escape(prefix)) {
+		if r.Class == held {
+			n++
+		}
+	}
+	return n
+}
+
+// Count returns the number of stored revisions to which the setting applies.
+func (s *Setting) Count(tx *state.Tx) (n int) {
+	for range records.Prefix(tx, "age", exact(s.Prefix)) {
+		n++
+	}
+	return n
+}
+
 // Newest yields the newest stored revision of each key under a prefix, sorted by key.
 func Newest(tx *state.Tx, prefix string) iter.Seq[*Revision] {
 	return func(yield func(*Revision) bool) {
@@ -228,5 +253,5 @@ func Newest(tx *state.Tx, prefix string) iter.Seq[*Revision] {
 
 // recordsOf returns the records of a key, oldest first.
 func recordsOf(tx *state.Tx, key string) []*record {
-	return slices.Collect(records.Prefix(tx, "id", exact(key)))
+	return records.List(tx, "id", exact(key))
 }

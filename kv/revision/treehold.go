@@ -11,12 +11,8 @@ type TreeHold struct {
 	hasRoom map[string]bool // by the prefix of the setting, as of the first key
 }
 
-// Pin holds the state of a key that the current command deletes next. It does nothing for a key without history.
-func (h *TreeHold) Pin(tx *state.Tx, current *Revision) {
-	s := SettingFor(tx, current.Key)
-	if s == nil {
-		return
-	}
+// Pin holds the state of a key that the current command deletes next. s is the key's setting.
+func (h *TreeHold) Pin(tx *state.Tx, s *Setting, current *Revision) {
 	if h.hasRoom == nil {
 		h.hasRoom = map[string]bool{}
 	}
