@@ -16,8 +16,9 @@ var (
 
 // A Service serves the KV RPCs and queries on a server.
 type Service struct {
-	Log    state.Log
-	Expiry *Expiry // nil ignores TTLs
+	Log     state.Log
+	Expiry  *Expiry // nil ignores TTLs
+	Deletes *DeleteLimiter
 }
 
 // Put serves PutMethod. It requires key:write.
@@ -58,6 +59,11 @@ func (s *Service) DeleteTree(ctx context.Context, az acl.Authorizer, d *Delete) 
 	if err := acl.Require(az, acl.Key, d.Key, acl.WritePrefix); err != nil {
 		return Removal{}, err
 	}
+	done, err := s.Deletes.AdmitTrees(ctx, az, d.Key)
+	if err != nil {
+		return Removal{}, err
+	}
+	defer done()
 	result, err := s.Log.Apply(ctx, d)
 	if err != nil {
 		return Removal{}, err

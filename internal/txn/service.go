@@ -40,6 +40,7 @@ type Service struct {
 	Catalog *catalog.Service // authorizes and prepares catalog writes
 	Delays  *session.Delays
 	Keys    *kv.Expiry // expires keys that are written with a TTL
+	Deletes *kv.DeleteLimiter
 	// Reads measures the duration of read-only transactions. It may be nil.
 	Reads *telemetry.Sample
 }
@@ -59,13 +60,42 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 	if errs := s.validateAndAuthorize(az, *ops); errs != nil {
 		return Response{Errors: errs}, nil
 	}
+	done, err := s.Deletes.AdmitTrees(ctx, az, ops.deletedTrees()...)
+	if err != nil {
+		return Response{}, err
+	}
+	applied, failed, err := s.apply(ctx, *ops)
+	done()
+	if err != nil || failed != nil {
+		return Response{Errors: failed}, err
+	}
+	for i := range *ops {
+		if op := (*ops)[i].KV; op != nil && op.TTL != "" {
+			s.Keys.Reset(op.Key)
+		}
+	}
+	return applied.response(ctx, az)
+}
+
+// deletedTrees returns the prefixes of the delete-tree operations.
+func (ops Ops) deletedTrees() (prefixes []string) {
+	for i := range ops {
+		if op := ops[i].KV; op != nil && op.Verb == DeleteTree {
+			prefixes = append(prefixes, op.Key)
+		}
+	}
+	return prefixes
+}
+
+// apply submits a transaction to the log. It returns its output, or the operations that failed.
+func (s *Service) apply(ctx context.Context, ops Ops) (output, []OpError, error) {
 	for {
-		seen, errs := s.checkLockDelays(*ops)
+		seen, errs := s.checkLockDelays(ops)
 		if errs != nil {
-			return Response{Errors: errs}, nil
+			return output{}, errs, nil
 		}
 		linger.Sending(ctx, func() bool { return true }) // a client that has half-closed needs ctx for the results
-		result, err := s.Log.Apply(ctx, &Apply{Ops: *ops, Seen: seen})
+		result, err := s.Log.Apply(ctx, &Apply{Ops: ops, Seen: seen})
 		linger.Sending(ctx, nil)
 		if errors.Is(err, errRetry) {
 			continue
@@ -75,17 +105,12 @@ func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Respo
 			if failure.refusal != nil && s.Refused != nil {
 				s.Refused(failure.refusal)
 			}
-			return Response{Errors: failure.Errors}, nil
+			return output{}, failure.Errors, nil
 		}
 		if err != nil {
-			return Response{}, err
+			return output{}, nil, err
 		}
-		for i := range *ops {
-			if op := (*ops)[i].KV; op != nil && op.TTL != "" {
-				s.Keys.Reset(op.Key)
-			}
-		}
-		return result.(output).response(ctx, az)
+		return result.(output), nil, nil
 	}
 }
 

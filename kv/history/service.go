@@ -49,8 +49,9 @@ var (
 
 // A Service serves the package's methods and queries. While history is off, only Enable and Upgrade write to the log.
 type Service struct {
-	Log    state.Log
-	Logger *slog.Logger
+	Log     state.Log
+	Logger  *slog.Logger
+	Deletes *kv.DeleteLimiter
 	// RequireFeature records that a server feature is in use.
 	RequireFeature func(ctx context.Context, name string) error
 
@@ -162,10 +163,11 @@ func (s *Service) Disable(ctx context.Context, az acl.Authorizer, c *Disable) (b
 	if _, err := s.Log.ReadBarrier(ctx, state.ReadOptions{}); err != nil {
 		return false, err
 	}
-	if revision.SettingAt(s.Log.DB().ReadUnwatched(), c.Prefix) == nil {
+	setting := revision.SettingAt(s.Log.DB().ReadUnwatched(), c.Prefix)
+	if setting == nil {
 		return false, rpc.Errorf(rpc.NotFound, "prefix %q has no KV history setting", c.Prefix)
 	}
-	return s.apply(ctx, c)
+	return s.removeRevisions(ctx, az, c, setting.Count)
 }
 
 // Purge removes revisions. Current values stay.
@@ -186,7 +188,20 @@ func (s *Service) Purge(ctx context.Context, az acl.Authorizer, c *Purge) (bool,
 	if !revision.Enabled(s.Log.DB()) {
 		return true, nil
 	}
-	return s.apply(ctx, c)
+	if !c.Recurse {
+		return s.apply(ctx, c)
+	}
+	return s.removeRevisions(ctx, az, c, func(tx *state.Tx) int { return revision.Count(tx, c.Key) })
+}
+
+// removeRevisions applies a command that removes as many revisions as count returns, unless those are too many.
+func (s *Service) removeRevisions(ctx context.Context, az acl.Authorizer, cmd state.Command, count func(*state.Tx) int) (bool, error) {
+	done, err := s.Deletes.AdmitRevisions(ctx, az, count)
+	if err != nil {
+		return false, err
+	}
+	defer done()
+	return s.apply(ctx, cmd)
 }
 
 // Rollback restores a revision with check-and-set.

@@ -1,0 +1,121 @@
+package kv_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"lictor/internal/acl"
+	"lictor/internal/rpc"
+	"lictor/internal/state"
+	"lictor/kv"
+	"lictor/kv/revision"
+)
+
+// logWithFolders returns a log that has this many keys under each prefix, and KV history for the prefixes in history.
+func logWithFolders(t *testing.T, folders map[string]int, history ...string) *state.Local {
+	log := newLog(t)
+	tx := log.DB().Write(1)
+	for prefix, keys := range folders {
+		for i := range keys {
+			kv.Set(tx, &kv.Entry{Key: fmt.Sprint(prefix, i)})
+		}
+	}
+	for _, prefix := range history {
+		(&revision.Setting{Prefix: prefix, MaxRevisions: 2, MaxAge: "1h", MaxBytes: 1 << 20}).Enable(tx, 1)
+	}
+	tx.Commit()
+	return log
+}
+
+func TestSizeOfRecursiveDeletes(t *testing.T) {
+	folders := map[string]int{"plain/a/": 100, "plain/b/": 1, "old/a/": 25, "old/b/": 1, "mixed/old/inner/": 20, "mixed/plain/": 20, "mixed2/": 1}
+	limiter := kv.NewDeleteLimiter(logWithFolders(t, folders, "old/", "mixed/old/", "mixed/old/inner/").DB(), 100)
+	for prefixes, refusal := range map[string]string{
+		"missing/":                     "",
+		"plain/a/":                     "",
+		"plain/":                       "Cannot delete 101 keys at once: the limit is 100. Delete longer prefixes",
+		"plain/a/ plain/b/":            "Cannot delete 101 keys at once",
+		"plain/a/1 plain/a/ plain/a/":  "",
+		"old/a/":                       "",
+		"old/":                         "Cannot delete 26 keys at once: the limit is 100, but 26 keys with KV history count as 4 each",
+		"mixed/":                       "",
+		"mixed":                        "Cannot delete 41 keys at once: the limit is 100, but 20 keys with",
+		"mixed/old/inner/ mixed/plain": "",
+	} {
+		done, err := limiter.AdmitTrees(t.Context(), acl.AllowAll(), strings.Fields(prefixes)...)
+		switch {
+		case err == nil && refusal == "":
+			done()
+		case err == nil:
+			done()
+			t.Errorf("%s: admitted, want %q", prefixes, refusal)
+		case refusal == "" || rpc.CodeOf(err) != rpc.Invalid || !strings.HasPrefix(err.Error(), refusal):
+			t.Errorf("%s: got %v, want %q", prefixes, err, refusal)
+		}
+	}
+}
+
+// A second delete of a tree can evict the revisions that the first one holds.
+func TestHeldRevisionsCountTowardsADelete(t *testing.T) {
+	db := logWithFolders(t, map[string]int{"app/": 25}, "app/").DB()
+	tx := db.Write(2)
+	revision.StartUndo(tx, 1)
+	kv.RemoveTree(tx, "app/")
+	tx.Commit()
+	limiter := kv.NewDeleteLimiter(db, 100)
+	admit := func(prefix string) error {
+		done, err := limiter.AdmitTrees(t.Context(), acl.AllowAll(), prefix)
+		if err == nil {
+			done()
+		}
+		return err
+	}
+	if err := admit("app/"); err != nil {
+		t.Errorf("repeating the delete: %v", err)
+	}
+	tx = db.Write(3)
+	kv.Set(tx, &kv.Entry{Key: "app/new"})
+	tx.Commit()
+	if err := admit("app/"); err == nil || !strings.Contains(err.Error(), "50 held revisions") {
+		t.Errorf("with a new key: got %v, want a refusal", err)
+	}
+	if err := admit("app/n"); err != nil {
+		t.Errorf("a longer prefix: %v", err)
+	}
+}
+
+// slowLog takes a second to commit.
+type slowLog struct{ *state.Local }
+
+func (l slowLog) Apply(ctx context.Context, cmd state.Command) (any, error) {
+	time.Sleep(time.Second)
+	return l.Local.Apply(ctx, cmd)
+}
+
+func TestConcurrentDeletesShareTheLimit(t *testing.T) {
+	for keys, want := range map[int]time.Duration{50: time.Second, 51: 2 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			log := logWithFolders(t, map[string]int{"a/": keys, "b/": keys})
+			s := &kv.Service{Log: slowLog{log}, Deletes: kv.NewDeleteLimiter(log.DB(), 100)}
+			start := time.Now()
+			var deletes sync.WaitGroup
+			for _, prefix := range []string{"a/", "b/"} {
+				deletes.Go(func() {
+					removal, err := s.DeleteTree(t.Context(), acl.AllowAll(), &kv.Delete{Key: prefix, Recurse: true})
+					if err != nil || removal.Count != keys {
+						t.Errorf("%s: deleted %d of %d keys: %v", prefix, removal.Count, keys, err)
+					}
+				})
+			}
+			deletes.Wait()
+			if got := time.Since(start); got != want {
+				t.Errorf("two deletes of %d keys took %s, want %s", keys, got, want)
+			}
+		})
+	}
+}
