@@ -18,7 +18,7 @@ const pagedByAgent = " With Consul servers, the agent builds the page, sends no 
 func pageParams(searched, sortKeys string) []spec.Param {
 	return []spec.Param{
 		spec.String("search", "Words that must all occur in a row's "+searched+", ignoring case."),
-		spec.String("status", "Comma-separated: `critical`, `warning`, `maintenance`, `passing` or `empty` (no checks)."),
+		spec.String("status", "Comma-separated: `critical`, `warning`, `maintenance`, `sidecar-drained`, `passing` or `empty` (no checks)."),
 		spec.String("sort", "The sort key: "+sortKeys+". A leading `-` reverses it."),
 		spec.Int("offset", "The number of rows to skip."),
 		spec.Int("limit", "The size of the page, from 1 to 500. The default is 50."),
@@ -94,8 +94,11 @@ func internalRoutes(s *Server) []route {
 			Summary:    "List the upstreams and downstreams of a service.",
 			Permission: "`service:read`. The lists are filtered.",
 			Features:   spec.Read,
-			Params:     []spec.Param{spec.String("kind", "Empty for an ordinary service, or `ingress-gateway`.").Required()},
-			Response:   topology.Summary{},
+			Params: []spec.Param{
+				spec.String("kind", "Empty for an ordinary service, or `ingress-gateway`.").Required(),
+				spec.Flag("instance-health", "Add `InstanceHealth`, which counts instances by status."),
+			},
+			Response: topology.Summary{},
 		})),
 		on("/v1/internal/ui/service-metrics/", bind(get, h.serviceMetrics, spec.Operation{
 			Path: "{service}",

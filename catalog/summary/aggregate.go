@@ -12,12 +12,14 @@ import (
 const ExternalSourceKey = "external-source"
 
 // Of summarizes one service from its instances and sidecar proxies.
-func Of(service string, entries []*catalog.Entry) *Summary {
-	a := newAggregate(service, &ServicesRequest{})
+func Of(service string, entries []*catalog.Entry, instanceHealth bool) *Summary {
+	a := newAggregate(service, &ServicesRequest{InstanceHealth: instanceHealth})
+	sidecars := findSidecars(entries)
 	byNode := func(a, b *catalog.Entry) int { return strings.Compare(a.Node.Node, b.Node.Node) }
 	for _, e := range slices.SortedStableFunc(slices.Values(entries), byNode) {
 		if strings.EqualFold(e.Service.Service, service) {
 			a.addInstance(e)
+			a.health.add(e, sidecars[placement{e.Node.Node, e.Service.Service}])
 		} else {
 			a.addProxy(e)
 		}

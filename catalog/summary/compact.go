@@ -70,6 +70,14 @@ func (v verdict) and(next verdict) verdict {
 	return v
 }
 
+// ofSidecar returns what the verdict on a sidecar means for its instance. A drained sidecar hides only its own failing checks.
+func (v verdict) ofSidecar() verdict {
+	if v.health == maintenance {
+		v.health = sidecarDrained
+	}
+	return v
+}
+
 func verdictOf(checks []*catalog.Check) verdict {
 	v := verdict{health: healthOf(checks)}
 	if v.health == maintenance {

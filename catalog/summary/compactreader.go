@@ -66,7 +66,8 @@ type boundInstance struct {
 
 // A sidecarVerdict combines sidecar proxies in any order. The zero value stands for none.
 type sidecarVerdict struct {
-	*verdict
+	verdict
+	found    bool
 	position int // of the sidecar that decides it
 }
 
@@ -74,7 +75,7 @@ func (a sidecarVerdict) merge(b sidecarVerdict) sidecarVerdict {
 	if a.position > b.position {
 		a, b = b, a
 	}
-	if a.verdict == nil || (b.verdict != nil && a.and(*b.verdict).health != a.health) {
+	if !a.found || (b.found && b.health < a.health) {
 		return b
 	}
 	return a
@@ -124,15 +125,15 @@ func (r *compactReader) addNode(n *compactNode) {
 		a.InstanceCount++
 		a.addCompactChecks(n, &i.checks)
 		v := n.checks.and(i.checks.verdict)
-		if sidecars := r.instanceSidecars[position].merge(r.serviceSidecars[a]); sidecars.verdict != nil {
-			v = v.and(*sidecars.verdict)
+		if sidecars := r.instanceSidecars[position].merge(r.serviceSidecars[a]); sidecars.found {
+			v = v.and(sidecars.verdict)
 		}
 		a.health.count(v)
 	}
 }
 
 func (r *compactReader) addSidecar(i *boundInstance, position int) {
-	switch v := (sidecarVerdict{&i.checks.verdict, position}); {
+	switch v := (sidecarVerdict{i.checks.ofSidecar(), true, position}); {
 	case i.servesAll:
 		r.serviceSidecars[i.proxied] = r.serviceSidecars[i.proxied].merge(v)
 	case i.serves >= 0 && r.instances[i.serves] != nil && r.instances[i.serves].own == i.proxied:

@@ -108,12 +108,14 @@ func instanceRows(instances, proxies []*catalog.Entry) (rows []instanceRow, side
 	}
 	rows = make([]instanceRow, len(instances))
 	for i, e := range instances {
+		v := verdictOf(e.Checks)
 		for _, p := range byNode[e.Node.Node] {
 			if p.Service.ID != e.Service.ID && servesInstance(p.Service, e.Service) {
 				sidecar, e = cmp.Or(sidecar, p.Service.Service), withServiceChecks(e, p)
+				v = v.and(verdictOf(p.Checks).ofSidecar())
 			}
 		}
-		rows[i] = instanceRow{Entry: e, health: healthOf(e.Checks)}
+		rows[i] = instanceRow{Entry: e, health: v.health}
 	}
 	return rows, sidecar
 }

@@ -40,11 +40,8 @@ func (s Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewayRequ
 	var service *Summary
 	for _, target := range dump.Rows { // a service has one row per listener
 		if name := target.Link.Service.Name; service == nil || !strings.EqualFold(service.Name, name) {
-			service = Of(name, target.Entries)
+			service = Of(name, target.Entries, q.InstanceHealth)
 			result.revision.add(target.Entries)
-			if q.InstanceHealth {
-				service.InstanceHealth = instanceHealthOf(target.Entries)
-			}
 			result.Rows = append(result.Rows, service)
 		}
 		for _, address := range s.ingressAddresses(target.Link) {

@@ -2,20 +2,10 @@ package summary
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"lictor/catalog"
 )
-
-// instanceHealthOf counts instances that come without their sidecar proxies.
-func instanceHealthOf(instances []*catalog.Entry) *InstanceHealth {
-	h := new(InstanceHealth)
-	for _, e := range instances {
-		h.add(e, nil)
-	}
-	return h
-}
 
 // A placement is a service on a node.
 type placement struct{ node, service string }
@@ -43,19 +33,23 @@ func servesInstance(sidecar, instance *catalog.Instance) bool {
 
 // add counts an instance, given the sidecars of its service on its node.
 func (h *InstanceHealth) add(instance *catalog.Entry, sidecars []*catalog.Entry) {
-	checks := instance.Checks
+	v := verdictOf(instance.Checks)
 	for _, sidecar := range sidecars {
 		if servesInstance(sidecar.Service, instance.Service) {
-			checks = slices.Concat(checks, sidecar.Checks)
+			v = v.and(verdictOf(sidecar.Checks).ofSidecar())
 		}
 	}
-	h.count(verdictOf(checks))
+	h.count(v)
 }
 
 func (h *InstanceHealth) count(v verdict) {
 	switch v.health {
 	case maintenance:
 		h.Maintenance++
+		h.MaintenanceReason = cmp.Or(h.MaintenanceReason, v.reason)
+	case sidecarDrained:
+		h.Maintenance++
+		h.SidecarDrained++
 		h.MaintenanceReason = cmp.Or(h.MaintenanceReason, v.reason)
 	case critical:
 		h.Critical++
@@ -68,6 +62,15 @@ func (h *InstanceHealth) count(v verdict) {
 	}
 }
 
+// tally returns the counts by health. It is zero for nil.
+func (h *InstanceHealth) tally() healthTally {
+	if h == nil {
+		return healthTally{}
+	}
+	return healthTally{critical: h.Critical, warning: h.Warning, maintenance: h.Maintenance - h.SidecarDrained,
+		sidecarDrained: h.SidecarDrained, passing: h.Passing, unchecked: h.Unchecked}
+}
+
 // A health is the status of a node, an instance or a service. Lists show the lowest first.
 type health uint8
 
@@ -75,12 +78,13 @@ const (
 	critical health = iota
 	warning
 	maintenance
+	sidecarDrained // DNS still returns the instance
 	passing
 	unchecked
 )
 
 // healthNames has the name of each health in the API.
-var healthNames = [...]string{catalog.Critical, catalog.Warning, catalog.Maintenance, catalog.Passing, "empty"}
+var healthNames = [...]string{catalog.Critical, catalog.Warning, catalog.Maintenance, "sidecar-drained", catalog.Passing, "empty"}
 
 // healthOf returns the worst status of the checks. Maintenance takes precedence, because checks are expected to fail during it.
 func healthOf(checks []*catalog.Check) health {

@@ -1,6 +1,7 @@
 package summary_test
 
 import (
+	"maps"
 	"testing"
 
 	"lictor/catalog"
@@ -41,5 +42,37 @@ func TestInstanceHealth(t *testing.T) {
 		if got := list.Rows[i]; *got.InstanceHealth != want {
 			t.Errorf("%s: got %+v, want %+v", got.Name, *got.InstanceHealth, want)
 		}
+	}
+}
+
+// The list, its total and the details agree. Only the sidecar's own failure is expected while it is drained.
+func TestDrainedSidecar(t *testing.T) {
+	c := newCatalog(t)
+	sidecar := catalog.Instance{ID: "proxy", Service: "web-proxy", Kind: catalog.ConnectProxy, Proxy: catalog.Proxy{DestinationServiceName: "web"}}
+	drain := func(node, id string) {
+		check := &catalog.Check{CheckID: "_service_maintenance:" + id, Name: "maintenance", ServiceID: id, Status: catalog.Critical}
+		if _, err := c.Register(t.Context(), acl.AllowAll(), &catalog.Register{Node: node, Datacenter: "dc1", Address: "192.0.2.1",
+			Checks: []*catalog.Check{check}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for node, status := range map[string]string{"healthy": catalog.Passing, "failing": catalog.Critical, "drained": catalog.Passing} {
+		register(t, c, node, catalog.Instance{ID: "web", Service: "web"}, status)
+		register(t, c, node, sidecar, catalog.Critical)
+		drain(node, "proxy")
+	}
+	drain("drained", "web")
+
+	tx, want := c.Log.DB().Read(), map[string]int{"critical": 1, "maintenance": 1, "sidecar-drained": 1}
+	list := must(service.Services(tx, acl.AllowAll(), &summary.ServicesRequest{InstanceHealth: true})).Rows
+	if got := *list[0].InstanceHealth; got != (summary.InstanceHealth{Critical: 1, Maintenance: 2, SidecarDrained: 1}) {
+		t.Errorf("list: got %+v", got)
+	}
+	page, err := summary.PageServices(nil, list, "", &summary.PageRequest{Status: "sidecar-drained"})
+	if err != nil || page.Matches != 1 || !maps.Equal(page.Health, want) {
+		t.Errorf("page: got %+v, %v", page, err)
+	}
+	if details := must(service.Details(tx, acl.AllowAll(), &summary.DetailsRequest{Service: "web"})); !maps.Equal(details.Health, want) {
+		t.Errorf("details: got %v, want %v", details.Health, want)
 	}
 }

@@ -119,7 +119,7 @@ func hasStatus(checks []*catalog.Check, status string) bool {
 	return slices.ContainsFunc(checks, func(c *catalog.Check) bool { return c.Status == status })
 }
 
-var statuses = []string{"critical", "warning", "maintenance", "passing", "empty"}
+var statuses = []string{"critical", "warning", "maintenance", "sidecar-drained", "passing", "empty"}
 
 // rank returns the position of the checks' status in statuses.
 func rank(checks []*catalog.Check) int {
@@ -184,10 +184,10 @@ func TestNodePagesEqualTheUnpagedList(t *testing.T) {
 		var rows []modelRow
 		for _, n := range must(service.Nodes(tx, az, &summary.NodesRequest{})).Rows {
 			failing := slices.DeleteFunc(n.Checks, func(c *catalog.Check) bool { return c.Status == catalog.Passing })
-			own := min(3, rank(slices.DeleteFunc(slices.Clone(failing), func(c *catalog.Check) bool { return c.ServiceID != "" })))
-			services := min(3, rank(slices.DeleteFunc(slices.Clone(failing), func(c *catalog.Check) bool { return c.ServiceID == "" })))
+			own := min(4, rank(slices.DeleteFunc(slices.Clone(failing), func(c *catalog.Check) bool { return c.ServiceID != "" })))
+			services := min(4, rank(slices.DeleteFunc(slices.Clone(failing), func(c *catalog.Check) bool { return c.ServiceID == "" })))
 			rows = append(rows, modelRow{fmt.Sprint(n.Node, " ", len(failing)), n.Node + " " + n.Address + " rack=" + n.Meta["Rack"], statuses[own : own+1],
-				[]int{own, services / 3, number(n.Node)},
+				[]int{own, services / 4, number(n.Node)},
 				map[string]int{"node": number(n.Node), "health": own, "service-checks": services, "address": number(n.Address)}})
 		}
 		comparePages(t, r, rows, []string{"node", "health", "service-checks", "address"}, func(q summary.PageRequest) (ids []string, _ summary.PageCounts) {
@@ -210,7 +210,7 @@ func TestServicePagesEqualTheUnpagedList(t *testing.T) {
 				continue
 			}
 			h := s.InstanceHealth
-			worst := slices.IndexFunc([]int{h.Critical, h.Warning, h.Maintenance, h.Passing, 1}, func(n int) bool { return n > 0 })
+			worst := slices.IndexFunc([]int{h.Critical, h.Warning, h.Maintenance, 0, h.Passing, 1}, func(n int) bool { return n > 0 })
 			listed := []string{statuses[worst]}
 			if h.Maintenance > 0 && worst != 2 {
 				listed = append(listed, "maintenance")

@@ -76,10 +76,11 @@ type Summary struct {
 }
 
 // InstanceHealth counts instances by the worst check of the instance, its node and its sidecar proxies. Maintenance takes
-// precedence, because checks are expected to fail during it.
+// precedence, because checks are expected to fail during it. That of a sidecar hides only the sidecar's checks.
 type InstanceHealth struct {
 	Passing, Warning, Critical, Maintenance, Unchecked int
 
+	SidecarDrained    int    `json:",omitempty"` // the part of Maintenance in which only a sidecar is drained
 	MaintenanceReason string `json:",omitempty"` // of one instance in maintenance
 }
 

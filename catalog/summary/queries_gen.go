@@ -658,9 +658,9 @@ func (z *HealthCount) Msgsize() (s int) {
 // MarshalMsg implements msgp.Marshaler
 func (z *InstanceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 6
+	// map header, size 7
 	// string "Passing"
-	o = append(o, 0x86, 0xa7, 0x50, 0x61, 0x73, 0x73, 0x69, 0x6e, 0x67)
+	o = append(o, 0x87, 0xa7, 0x50, 0x61, 0x73, 0x73, 0x69, 0x6e, 0x67)
 	o = msgp.AppendInt(o, z.Passing)
 	// string "Warning"
 	o = append(o, 0xa7, 0x57, 0x61, 0x72, 0x6e, 0x69, 0x6e, 0x67)
@@ -674,6 +674,9 @@ func (z *InstanceHealth) MarshalMsg(b []byte) (o []byte, err error) {
 	// string "Unchecked"
 	o = append(o, 0xa9, 0x55, 0x6e, 0x63, 0x68, 0x65, 0x63, 0x6b, 0x65, 0x64)
 	o = msgp.AppendInt(o, z.Unchecked)
+	// string "SidecarDrained"
+	o = append(o, 0xae, 0x53, 0x69, 0x64, 0x65, 0x63, 0x61, 0x72, 0x44, 0x72, 0x61, 0x69, 0x6e, 0x65, 0x64)
+	o = msgp.AppendInt(o, z.SidecarDrained)
 	// string "MaintenanceReason"
 	o = append(o, 0xb1, 0x4d, 0x61, 0x69, 0x6e, 0x74, 0x65, 0x6e, 0x61, 0x6e, 0x63, 0x65, 0x52, 0x65, 0x61, 0x73, 0x6f, 0x6e)
 	o = msgp.AppendString(o, z.MaintenanceReason)
@@ -728,6 +731,12 @@ func (z *InstanceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Unchecked")
 				return
 			}
+		case "SidecarDrained":
+			z.SidecarDrained, bts, err = msgp.ReadIntBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "SidecarDrained")
+				return
+			}
 		case "MaintenanceReason":
 			z.MaintenanceReason, bts, err = msgp.ReadStringBytes(bts)
 			if err != nil {
@@ -748,7 +757,7 @@ func (z *InstanceHealth) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *InstanceHealth) Msgsize() (s int) {
-	s = 1 + 8 + msgp.IntSize + 8 + msgp.IntSize + 9 + msgp.IntSize + 12 + msgp.IntSize + 10 + msgp.IntSize + 18 + msgp.StringPrefixSize + len(z.MaintenanceReason)
+	s = 1 + 8 + msgp.IntSize + 8 + msgp.IntSize + 9 + msgp.IntSize + 12 + msgp.IntSize + 10 + msgp.IntSize + 15 + msgp.IntSize + 18 + msgp.StringPrefixSize + len(z.MaintenanceReason)
 	return
 }
 

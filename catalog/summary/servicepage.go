@@ -44,14 +44,9 @@ func PageServices(w *fairqueue.Work, all []*ListedService, kinds string, q *Page
 }
 
 func (t *healthTally) addInstances(h *InstanceHealth) {
-	if h == nil {
-		return
+	for health, count := range h.tally() {
+		t[health] += count
 	}
-	t[critical] += h.Critical
-	t[warning] += h.Warning
-	t[maintenance] += h.Maintenance
-	t[passing] += h.Passing
-	t[unchecked] += h.Unchecked
 }
 
 func (s *ListedService) hasKind(kind string) bool {
@@ -69,8 +64,8 @@ func (s *ListedService) hasKind(kind string) bool {
 // health returns the worst status among the instances, or among the checks if the server does not count instances.
 func (s *ListedService) health() health {
 	counts := healthTally{critical: s.ChecksCritical, warning: s.ChecksWarning, passing: s.ChecksPassing}
-	if h := s.InstanceHealth; h != nil {
-		counts = healthTally{critical: h.Critical, warning: h.Warning, maintenance: h.Maintenance, passing: h.Passing}
+	if s.InstanceHealth != nil {
+		counts = s.InstanceHealth.tally()
 	}
 	for h, count := range counts {
 		if count > 0 {
@@ -87,10 +82,13 @@ var servicePager = pager[*ListedService]{
 		text.add(s.ExternalSources...)
 	},
 	statuses: func(s *ListedService) healthSet {
-		if s.InstanceHealth != nil && s.InstanceHealth.Maintenance > 0 {
-			return s.health().set() | maintenance.set()
+		statuses, counts := s.health().set(), s.InstanceHealth.tally()
+		for _, planned := range []health{maintenance, sidecarDrained} {
+			if counts[planned] > 0 {
+				statuses |= planned.set()
+			}
 		}
-		return s.health().set()
+		return statuses
 	},
 	order: func(a, b *ListedService) int {
 		return cmp.Or(cmp.Compare(a.health(), b.health()), compareNames(a.Name, b.Name), strings.Compare(a.PeerName, b.PeerName))

@@ -52,7 +52,7 @@ func TestServicesCountNodeChecksOnce(t *testing.T) {
 	}
 	instances, _ := catalog.ServiceEntries(tx, "web")
 	proxies, _ := catalog.ProxyEntries(tx, "web")
-	for _, got := range []summary.Summary{list.Rows[0].Summary, *summary.Of("web", append(instances, proxies...))} {
+	for _, got := range []summary.Summary{list.Rows[0].Summary, *summary.Of("web", append(instances, proxies...), false)} {
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}

@@ -31,6 +31,8 @@ var PeeredServicesQuery = rpc.Query[struct{}, []string]{Name: "Topology.PeeredSe
 type Request struct {
 	Service string
 	Kind    string // "" or catalog.IngressGateway
+
+	InstanceHealth bool `msg:"InstanceHealth,omitempty"` // set summary.Summary.InstanceHealth
 }
 
 // Validate returns an error for a missing name or an unsupported kind.

@@ -47,14 +47,14 @@ func (s Service) Dump(tx *state.Tx, az acl.Authorizer, q *Request) (Dump, uint64
 func (s Service) Summary(tx *state.Tx, az acl.Authorizer, q *Request) (Summary, uint64, error) {
 	dump, index, err := s.Dump(tx, az, q)
 	return Summary{Protocol: dump.Protocol, TransparentProxy: dump.TransparentProxy, Filtered: dump.Filtered,
-		Upstreams: s.summarize(dump.Upstreams), Downstreams: s.summarize(dump.Downstreams)}, index, err
+		Upstreams: s.summarize(dump.Upstreams, q), Downstreams: s.summarize(dump.Downstreams, q)}, index, err
 }
 
 // summarize omits services without instances, unless routing config defines them.
-func (s Service) summarize(edges []Edge) []EdgeSummary {
+func (s Service) summarize(edges []Edge, q *Request) []EdgeSummary {
 	summaries := []EdgeSummary{}
 	for _, e := range edges {
-		service := summary.Of(e.Service, e.Entries)
+		service := summary.Of(e.Service, e.Entries, q.InstanceHealth)
 		if e.Source == FromRoutingConfig {
 			service.Datacenter = s.Datacenter
 		} else if len(e.Entries) == 0 {

@@ -80,6 +80,9 @@ test('maintenance is no incident, and every page counts the same', async ({ page
     await register('busy', { Service: 'web', ID: 'web-2' });
     const Proxy = { DestinationServiceName: 'web', DestinationServiceID: 'web-2' };
     await register('busy', { Kind: 'connect-proxy', Service: 'web-proxy', ID: 'web-2-proxy', Port: 21000, Proxy });
+    const calling = { DestinationServiceName: 'caller', Upstreams: [{ DestinationName: 'web', LocalBindPort: 9000 }] };
+    await register('busy', { Service: 'caller', ID: 'caller' });
+    await register('busy', { Kind: 'connect-proxy', Service: 'caller-proxy', ID: 'caller-proxy', Port: 21001, Proxy: calling });
     await register('busy', { Service: long, ID: 'batch-a' });
     await register('busy', { Service: long, ID: 'batch-b' }, 'critical');
     await agent.api('PUT', '/v1/catalog/maintenance/drained?enable=true&reason=Kernel');
@@ -90,19 +93,36 @@ test('maintenance is no incident, and every page counts the same', async ({ page
     await expect(failing).toHaveText([/Instance batch-b/]);
     await expect(card('In maintenance').locator('tbody tr')).toHaveText([/web-2-proxy.*Envoy/, /drainedAllKernel/]);
     await expect(card('Nodes')).toHaveText(/^Nodes31\smaintenance$/);
-    await expect(card('Service instances')).toHaveText(/^Service instances51\scritical2\smaintenance$/);
+    await expect(card('Service instances')).toHaveText(/^Service instances61\scritical1\smaintenance1\ssidecar drained$/);
     await audit(page, 'overview-maintenance');
     await auditNarrow(page, 'overview-maintenance');
     await page.setViewportSize({ width: 375, height: 800 });
     await page.getByRole('searchbox').fill('batch-b');
     await expect(failing.getByRole('link', { name: 'busy' })).toBeInViewport({ ratio: 1 });
 
+    await page.setViewportSize({ width: 1280, height: 800 });
     await open(`${agent.url}/ui/dc1/services`);
-    await expect(page.getByRole('main')).toContainText('5 instances');
+    await expect(page.getByRole('main')).toContainText('6 instances');
+    const planned = /1\smaintenance1\ssidecar drained/;
+    await page.getByLabel('Health', { exact: true }).selectOption('Sidecar drained (1)');
+    await expect(page.locator('tbody tr')).toHaveText([planned]);
+    await audit(page, 'services-drained');
+    await auditNarrow(page, 'services-drained');
+    await open(`${agent.url}/ui/dc1/nodes/busy/service-instances`);
+    await expect(page.getByRole('row', { name: /^web-2 / })).toContainText('Sidecar drained');
+    await open(`${agent.url}/ui/dc1/services/caller/topology`);
+    await expect(page.getByRole('list', { name: 'Upstreams' })).toContainText(planned);
     await open(`${agent.url}/ui/dc1/services/web`);
-    await expect(page.getByRole('row', { name: 'web-2' })).toContainText(/Sidecar drained.*web-2-proxy: Envoy/);
+    await expect(page.getByRole('definition').filter({ hasText: planned })).toBeVisible();
+    await expect(page.getByRole('option')).toContainText(['Maintenance (1)', 'Sidecar drained (1)']);
+    await expect(page.getByRole('row', { name: 'web-2' })).toContainText(/Sidecar drained for .*web-2-proxy: Envoy/);
     await expect(page.getByRole('row', { name: 'web-1' })).toContainText('Maintenance');
     await audit(page, 'sidecar-drained');
+    await auditNarrow(page, 'sidecar-drained');
+    // The Overview lists this failure, so a drained sidecar must not hide it.
+    await register('busy', { Service: 'web', ID: 'web-2' }, 'critical');
+    await expect(page.getByRole('row', { name: 'web-2' })).toContainText(/Critical.*ready-web-2/);
+    await expect(page.getByRole('definition').filter({ hasText: /1\scritical1\smaintenance$/ })).toBeVisible();
     await agent.api('PUT', '/v1/catalog/register', {
       Node: 'checked',
       Address: '192.0.2.2',

@@ -40,7 +40,11 @@ test('the topology shows health and verdicts, and links to the fix for a denied 
   await follow('Topology');
   await expect(edges('Downstreams')).toContainText([markup, /topo-batch.*Denied/, /topo-web.*L7 permissions/]);
   await register(agent, 'topo-cache', [], 'critical');
-  await expect(edges('Upstreams')).toHaveText([/topo-db.*Denied/, /topo-cache1\scritical check.*Allowed/, /topo-alias.*Routed/]);
+  await expect(edges('Upstreams')).toHaveText([
+    /topo-db.*Denied/,
+    /topo-cache1\scritical(?! check).*Allowed/,
+    /topo-alias.*Routed/,
+  ]);
   await audit(page, 'topology');
   await auditNarrow(page, 'topology');
 

@@ -19,16 +19,12 @@ function worstCheck(checks: Check[]) {
   return all.find((check) => check.status === all[0]?.status && check.Type !== 'alias') ?? all[0];
 }
 
-/** Explains a row's status with the maintenance reason or the worst check's output. `sidecar` is the result of drainedSidecar. */
-export function Cause({ checks, sidecar }: { checks: Check[]; sidecar?: Check }) {
-  if (sidecar) return <div class="catalog-excerpt">{[sidecar.ServiceID, sidecar.Notes].filter(Boolean).join(': ')}</div>;
+/** Explains a row's status with the maintenance reason or the worst check's output. `named` adds the ID of the check's instance. */
+export function Cause({ checks, named }: { checks: Check[]; named?: boolean }) {
   const check = checks.find(isMaintenance) ?? worstCheck(checks);
   if (!check || check.Status === 'passing') return null;
-  return (
-    <div class="catalog-excerpt">
-      {isMaintenance(check) ? check.Notes : [check.Name, check.Output].filter(Boolean).join(': ')}
-    </div>
-  );
+  const parts = isMaintenance(check) ? [check.Notes] : [check.Name, check.Output];
+  return <div class="catalog-excerpt">{[named && check.ServiceID, ...parts].filter(Boolean).join(': ')}</div>;
 }
 
 function CheckDetails({ check, history }: { check: Check; history?: History }) {

@@ -3,7 +3,7 @@ import { Empty } from '../components/States';
 import type { Column } from '../components/Table';
 import { Cause } from './Checks';
 import { AddressCell } from './Details';
-import { healthRank, statusOf, unhealthyFirst, type Status } from './health';
+import { healthRank, instanceHealth, unhealthyFirst, type Status } from './health';
 import { HealthAge } from './history/Age';
 import type { History } from './history/events';
 import { Strip, StripLegend } from './history/Strip';
@@ -12,7 +12,7 @@ import { origin } from './Origin';
 import { PagedTable } from './PagedTable';
 import { SearchTable } from './SearchTable';
 import { sortedTags, type SortableColumn } from './sorting';
-import { drainedSidecar, InstanceBadge } from './Status';
+import { StatusBadge } from './Status';
 import type { Entry } from './types';
 import type { PageCounts, Paging } from './usePage';
 
@@ -46,8 +46,8 @@ function columns({ parent, history }: Props): SortableColumn<Row>[] {
       sortKey: healthRank,
       cell: (e) => (
         <>
-          <InstanceBadge entry={e} /> <HealthAge history={history} subject={e} />
-          <Cause checks={e.Checks} sidecar={drainedSidecar(e)} />
+          <StatusBadge status={e.status} /> <HealthAge history={history} subject={e} />
+          <Cause checks={instanceHealth(e).checks} named={e.status === 'sidecar-drained'} />
         </>
       ),
     },
@@ -71,7 +71,7 @@ const terms = (e: Entry) => [
 
 export function Instances(props: Props) {
   const { entries, history, page } = props;
-  const rows = entries.map((entry) => ({ ...entry, status: statusOf(entry.Checks) }));
+  const rows = entries.map((entry) => ({ ...entry, status: instanceHealth(entry).status }));
   const table = {
     label: 'Instances',
     rowKey: instanceHref,

@@ -1,30 +1,18 @@
 import { Badge, type Tone } from '../components/Badge';
 import { Select } from '../components/Form';
-import { isMaintenance, isNodeCheck, statuses, statusOf, type Counts, type Status } from './health';
-import { sameName } from './names';
-import type { Entry } from './types';
+import { statuses, type Counts, type Status } from './health';
 
-const styles: Record<Status, { title: string; tone: Tone }> = {
+const styles: Record<Status, { title: string; tone: Tone; counted?: string }> = {
   critical: { title: 'Critical', tone: 'critical' },
   warning: { title: 'Warning', tone: 'warning' },
   maintenance: { title: 'Maintenance', tone: 'info' },
+  'sidecar-drained': { title: 'Sidecar drained', tone: 'info', counted: 'sidecar drained' },
   passing: { title: 'Passing', tone: 'passing' },
-  empty: { title: 'No checks', tone: 'neutral' },
+  empty: { title: 'No checks', tone: 'neutral', counted: 'without checks' },
 };
 
 export function StatusBadge({ status }: { status: Status }) {
   return <Badge tone={styles[status].tone}>{styles[status].title}</Badge>;
-}
-
-/** Returns the maintenance check of an instance's sidecar, unless the instance or its node is drained too. */
-export function drainedSidecar({ Service, Checks }: Entry) {
-  const drains = Checks.filter(isMaintenance);
-  return drains.some((check) => isNodeCheck(check) || sameName(check.ServiceID, Service.ID)) ? undefined : drains[0];
-}
-
-/** DNS still returns an instance whose sidecar is drained, so that is not its own maintenance. */
-export function InstanceBadge({ entry }: { entry: Entry }) {
-  return drainedSidecar(entry) ? <Badge tone="info">Sidecar drained</Badge> : <StatusBadge status={statusOf(entry.Checks)} />;
 }
 
 /** `unit` names what is counted, where a reader would assume instances. */
@@ -35,7 +23,7 @@ export function StatusCounts({ counts, none = 'No checks', unit }: { counts: Cou
     <span class="tags">
       {present.map((status) => (
         <Badge key={status} tone={styles[status].tone}>
-          {counts[status]?.toLocaleString()}&nbsp;{status === 'empty' ? 'without checks' : status}
+          {counts[status]?.toLocaleString()}&nbsp;{styles[status].counted ?? status}
           {unit && ` ${unit}${counts[status] === 1 ? '' : 's'}`}
         </Badge>
       ))}

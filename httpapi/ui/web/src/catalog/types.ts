@@ -92,6 +92,8 @@ export interface ServiceSummary {
   ChecksCritical: number;
   /** Sent for ?instance-health, except by Consul servers. */
   InstanceHealth?: Record<'Passing' | 'Warning' | 'Critical' | 'Maintenance' | 'Unchecked', number> & {
+    /** The part of Maintenance in which only a sidecar is drained. */
+    SidecarDrained?: number;
     MaintenanceReason?: string;
   };
   GatewayConfig: { Addresses?: string[] };

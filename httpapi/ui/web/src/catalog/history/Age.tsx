@@ -1,5 +1,5 @@
 import { formatDuration, formatTime } from '../../components/format';
-import { statusOf } from '../health';
+import { instanceHealth, statusOf } from '../health';
 import { sameName } from '../names';
 import type { Check } from '../types';
 import { eventTime, ownerKey, type History } from './events';
@@ -26,6 +26,8 @@ export function CheckAge({ history, check }: { history?: History; check: AgedChe
 /** Like CheckAge, for an instance or a node. It says "at least" if the status before is unknown. */
 export function HealthAge({ history, subject }: { history?: History; subject: Subject }) {
   const [current, previous] = history ? timeline(history, subject).toReversed() : [];
-  if (!current || !previous || current.state === 'empty' || current.state !== statusOf(subject.Checks)) return null;
+  const { Service } = subject;
+  const status = Service ? instanceHealth({ ...subject, Service }).status : statusOf(subject.Checks);
+  if (!current || !previous || current.state === 'empty' || current.state !== status) return null;
   return <Age since={current.start} atLeast={previous.state === 'unknown'} />;
 }

@@ -9,6 +9,7 @@ const labels: Record<State, string> = {
   critical: 'critical',
   warning: 'warning',
   maintenance: 'maintenance',
+  'sidecar-drained': 'sidecar drained',
   passing: 'passing',
   empty: 'no checks',
   unregistered: 'not registered',

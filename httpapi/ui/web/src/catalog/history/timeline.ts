@@ -1,4 +1,4 @@
-import { checkStatus, type Status } from '../health';
+import { checkStatus, ofSidecar, type Status } from '../health';
 import type { Check, Instance, Node } from '../types';
 import { eventTime, ownerKey, type HealthEvent, type History } from './events';
 
@@ -21,7 +21,7 @@ export interface Subject {
 export const instant = 1;
 
 /** A failure counts even if another check is unknown. A warning or a pass does not, because that check may have been worse. */
-const precedence: State[] = ['maintenance', 'critical', 'unknown', 'warning', 'passing'];
+const precedence: State[] = ['maintenance', 'critical', 'unknown', 'warning', 'sidecar-drained', 'passing'];
 
 const always = (state: State): Period => ({ start: -Infinity, state });
 
@@ -75,27 +75,36 @@ function combine(registration: Period[], checks: Period[][]) {
   return result;
 }
 
-/** Reconstructs the health of an instance or a node, oldest first. Time that the history does not prove is `unknown`. */
-export function timeline(history: History, { Node, Service, Checks }: Subject) {
-  const own = ownerKey(Node.Node, Service?.ID ?? '');
-  const owners = new Set([own, ownerKey(Node.Node, ''), ...Checks.map((check) => ownerKey(Node.Node, check.ServiceID))]);
-  const events = [...owners].flatMap((owner) => history.byOwner.get(owner) ?? []).sort((a, b) => a.Index - b.Index);
-  const byCheck = Map.groupBy(
-    events.filter((event) => event.CheckID),
-    (event) => event.CheckID.toLowerCase(),
+/** The periods of each check of a node, an instance or a sidecar. */
+function ownerPeriods(history: History, owner: string, checks: Check[]) {
+  const byCheck = Map.groupBy(history.byOwner.get(owner)?.filter((event) => event.CheckID) ?? [], (event) =>
+    event.CheckID.toLowerCase(),
   );
-  const registrations = history.byOwner.get(own)?.filter((event) => !event.CheckID) ?? [];
-  return combine(registrationPeriods(history, registrations, (Service ?? Node).CreateIndex), [
+  return [
     ...[...byCheck].map(([id, events]) =>
       checkPeriods(
         events,
-        Checks.find((check) => check.CheckID.toLowerCase() === id),
+        checks.find((check) => check.CheckID.toLowerCase() === id),
       ),
     ),
-    ...Checks.filter((check) => !byCheck.has(check.CheckID.toLowerCase())).map((check) => [
-      always('unknown'),
-      ...unchangedSince(history, check.ModifyIndex, checkStatus(check)),
-    ]),
+    ...checks
+      .filter((check) => !byCheck.has(check.CheckID.toLowerCase()))
+      .map((check) => [always('unknown'), ...unchangedSince(history, check.ModifyIndex, checkStatus(check))]),
+  ];
+}
+
+/** Reconstructs the health of an instance or a node, oldest first. Time that the history does not prove is `unknown`. */
+export function timeline(history: History, { Node, Service, Checks }: Subject) {
+  const own = ownerKey(Node.Node, Service?.ID ?? '');
+  const direct = new Set([own, ownerKey(Node.Node, '')]);
+  const byOwner = Map.groupBy(Checks, (check) => ownerKey(Node.Node, check.ServiceID));
+  const periodsOf = (owner: string) => ownerPeriods(history, owner, byOwner.get(owner) ?? []);
+  const sidecarPeriods = (owner: string) =>
+    combine([always('empty')], periodsOf(owner)).map(({ start, state }): Period => ({ start, state: ofSidecar(state) }));
+  const registrations = history.byOwner.get(own)?.filter((event) => !event.CheckID) ?? [];
+  return combine(registrationPeriods(history, registrations, (Service ?? Node).CreateIndex), [
+    ...[...direct].flatMap(periodsOf),
+    ...[...byOwner.keys()].filter((owner) => !direct.has(owner)).map(sidecarPeriods),
     // The pages that were not loaded can hold checks that no longer exist.
     [always('unknown'), { start: history.loadedSince, state: 'empty' }],
   ]);

@@ -2,6 +2,7 @@ import { useWatch } from '../../api/useWatch';
 import { href } from '../../app/router';
 import { Checks } from '../../catalog/Checks';
 import { Copyable, DNSName, Pairs } from '../../catalog/Details';
+import { entriesOf } from '../../catalog/entries';
 import { isNodeCheck, statusOf } from '../../catalog/health';
 import { HealthAge } from '../../catalog/history/Age';
 import type { History } from '../../catalog/history/events';
@@ -31,19 +32,14 @@ const serviceColumn = {
   ),
 };
 
-function panels({ Node, Services }: NodeServices, checks: Check[], history?: History) {
-  const byInstance = Map.groupBy(checks, (check) => check.ServiceID.toLowerCase());
-  const entries = Object.values(Services ?? {}).map((Service) => ({
-    Node,
-    Service,
-    Checks: ['', Service.ID.toLowerCase()].flatMap((id) => byInstance.get(id) ?? []),
-  }));
+function panels(row: NodeServices, checks: Check[], history?: History) {
+  const { Node } = row;
   return [
     { name: 'health-checks', title: 'Health checks', content: <Checks checks={checks} history={history} /> },
     {
       name: 'service-instances',
       title: 'Service instances',
-      content: <Instances entries={entries} parent={serviceColumn} history={history} />,
+      content: <Instances entries={entriesOf(row, checks)} parent={serviceColumn} history={history} />,
     },
     { name: 'history', title: 'History', content: <HistoryList node={Node.Node} /> },
     { name: 'lock-sessions', title: 'Sessions', content: <Sessions node={Node.Node} /> },

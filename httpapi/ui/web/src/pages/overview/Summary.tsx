@@ -8,13 +8,13 @@ import { count } from '../../components/format';
 import type { AutopilotState } from './autopilot';
 import { QueryCard } from './QueryCard';
 
-function Health({ total, counts: { critical, warning, maintenance } }: { total: number; counts: Counts }) {
+function Health({ total, counts }: { total: number; counts: Counts }) {
   if (!total && settings.ACLs) return <p class="muted">None is visible to your token.</p>;
   return (
     <>
       <p class="figure">{total.toLocaleString()}</p>
       <p>
-        <StatusCounts counts={{ critical, warning, maintenance }} none="None failing" />
+        <StatusCounts counts={{ ...counts, passing: 0, empty: 0 }} none="None failing" />
       </p>
     </>
   );

@@ -1,6 +1,8 @@
 import { href } from '../../app/router';
 import { Checks } from '../../catalog/Checks';
 import { Copyable, DNSName, Pairs } from '../../catalog/Details';
+import type { MeshEntry } from '../../catalog/entries';
+import { instanceHealth } from '../../catalog/health';
 import { HealthAge } from '../../catalog/history/Age';
 import type { History } from '../../catalog/history/events';
 import { HistoryList } from '../../catalog/history/HistoryList';
@@ -10,14 +12,14 @@ import { ifSynced, SyncStoppedNotices } from '../../catalog/KubernetesSync';
 import { MaintenanceButton, MaintenanceNotices } from '../../catalog/Maintenance';
 import { formatWeights, hostPort, instanceAddress, instanceHref, instanceLocality, kindTitles } from '../../catalog/names';
 import { origin, OriginBadge } from '../../catalog/Origin';
-import { InstanceBadge } from '../../catalog/Status';
+import { StatusBadge } from '../../catalog/Status';
 import { TabPanels } from '../../catalog/TabPanels';
 import { Tags } from '../../components/Badge';
 import { Card, Facts, Page } from '../../components/Page';
 import { Empty, QueryState } from '../../components/States';
 import { DashboardLink } from './DashboardLink';
 import { Upstreams } from './Upstreams';
-import { useInstance, type MeshEntry } from './useInstance';
+import { useInstance } from './useInstance';
 
 function InstanceFacts({ entry, history }: { entry: MeshEntry; history?: History }) {
   const { Node, Service, sidecars } = entry;
@@ -31,7 +33,7 @@ function InstanceFacts({ entry, history }: { entry: MeshEntry; history?: History
           [
             'Health',
             <>
-              <InstanceBadge entry={entry} /> <HealthAge history={history} subject={entry} />
+              <StatusBadge status={instanceHealth(entry).status} /> <HealthAge history={history} subject={entry} />
             </>,
           ],
           ['Node', <a href={href('nodes', Node.Node)}>{Node.Node}</a>],

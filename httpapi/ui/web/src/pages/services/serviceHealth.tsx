@@ -17,7 +17,12 @@ export const healthRows = (services?: ServiceSummary[] | null) =>
 
 type Row = ReturnType<typeof healthRows>[number];
 
-export const serviceStatuses = (row: Row): Status[] => (row.counts.maintenance ? [row.status, 'maintenance'] : [row.status]);
+const planned = ['maintenance', 'sidecar-drained'] as const;
+
+export const serviceStatuses = (row: Row): Status[] => [
+  row.status,
+  ...planned.filter((status) => row.counts[status] && status !== row.status),
+];
 
 /** Consul servers count only checks, and the title says so. */
 export const healthColumn = (rows: Row[]) => ({

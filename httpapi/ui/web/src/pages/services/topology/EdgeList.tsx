@@ -54,7 +54,9 @@ function EdgeCard({ service, direction, traffic, edge }: Side & { edge: Edge }) 
             </>
           )}
         </span>
-        {edge.summary && <StatusCounts counts={summaryCounts(edge.summary)} unit="check" />}
+        {edge.summary && (
+          <StatusCounts counts={summaryCounts(edge.summary)} unit={edge.summary.InstanceHealth ? undefined : 'check'} />
+        )}
       </div>
       <small>{describe(edge)}</small>
       {traffic && <EdgeTraffic traffic={traffic.get(edgeKey(edge))} />}

@@ -8,6 +8,7 @@ import { StatusCounts } from '../../../catalog/Status';
 import { matches, Search } from '../../../components/Form';
 import { Empty, Loading, QueryState } from '../../../components/States';
 import { ConsulServersNotice, lacksSummaries } from '../ConsulServers';
+import { withInstanceHealth } from '../serviceHealth';
 import { EdgeList } from './EdgeList';
 import { edgeKey, fromLocal, location, verdict, type Edge, type EdgeName, type LocalEdge } from './edges';
 import { usePeerEdges } from './peers';
@@ -100,7 +101,7 @@ function Graph({ service, health, summary, peers, metrics }: GraphProps) {
 /** A service between its downstreams and upstreams. `kind` is empty or "ingress-gateway". */
 export function Topology({ kind, ...props }: Props & { kind: string }) {
   const query = useQuery<Summary>(apiPath`/v1/internal/ui/service-topology/${props.service}`, {
-    params: { kind },
+    params: { kind, ...withInstanceHealth },
     blocking: true,
     poll: 2000,
   });
