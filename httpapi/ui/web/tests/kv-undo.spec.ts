@@ -128,6 +128,10 @@ test("one action undoes a folder's deletion, and nothing else", async ({ page, o
   const time = await page.getByRole('row', { name: 'oops/app/db/b' }).getByRole('cell').nth(2).innerText();
   await audit(page, 'kv-deleted');
   await auditNarrow(page, 'kv-deleted');
+  await page.setViewportSize({ width: 375, height: 800 });
+  const name = page.getByRole('link', { name: 'oops/app/obsolete' });
+  expect(await name.evaluate((link) => link.getClientRects().length), 'lines of the name').toBe(1);
+  await page.setViewportSize({ width: 1280, height: 800 });
 
   await button(page, 'Roll back this folder').click();
   for (const [input, result] of [

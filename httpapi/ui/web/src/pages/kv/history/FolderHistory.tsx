@@ -8,7 +8,7 @@ import { Empty, QueryState } from '../../../components/States';
 import { Table } from '../../../components/Table';
 import { historyHref, keyHref } from '../paths';
 import { historyPath, type Revision } from './api';
-import { revisionColumns } from './columns';
+import { changeCell, revisionColumns, timeCell } from './columns';
 import type { Target } from './rollbackPlan';
 import { Settings } from './Settings';
 import { UndoDialog, undoTarget } from './UndoDialog';
@@ -36,13 +36,18 @@ export function FolderHistory({ folder }: { folder: string }) {
               columns={[
                 {
                   title: 'Key',
-                  cell: ({ Key }) => (
-                    <a class="kv-name" href={historyHref(keyHref(Key))}>
-                      {Key}
-                    </a>
+                  cell: (deletion) => (
+                    <>
+                      <a class="kv-name" href={historyHref(keyHref(deletion.Key))}>
+                        {deletion.Key}
+                      </a>
+                      <div class="narrow-only">
+                        {changeCell(deletion)} {timeCell(deletion)}
+                      </div>
+                    </>
                   ),
                 },
-                ...revisionColumns,
+                ...revisionColumns.map((column) => ({ ...column, class: column.class ?? 'wide-only' })),
                 {
                   title: 'Actions',
                   class: 'end',

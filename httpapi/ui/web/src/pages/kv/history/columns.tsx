@@ -22,8 +22,10 @@ export function Author({ AccessorID, Author }: Attribution) {
   );
 }
 
+export const changeCell = ({ Op }: Revision) => <Badge tone={changes[Op].tone}>{changes[Op].title}</Badge>;
+
 /** A narrow screen has no columns for the author and the note. */
-const timeCell = (revision: Revision) => (
+export const timeCell = (revision: Revision) => (
   <>
     {revision.Time ? formatInputTime(new Date(revision.Time)) : '–'}
     <div class="narrow-only kv-name">
@@ -34,7 +36,7 @@ const timeCell = (revision: Revision) => (
 );
 
 export const revisionColumns: Column<Revision>[] = [
-  { title: 'Change', cell: ({ Op }) => <Badge tone={changes[Op].tone}>{changes[Op].title}</Badge> },
+  { title: 'Change', cell: changeCell },
   { title: 'Time', cell: timeCell },
   { title: 'Author', class: 'wide-only', cell: (revision) => <Author {...revision} /> },
   { title: 'Note', class: 'wide-only kv-name', cell: ({ Note }) => Note ?? '–' },
