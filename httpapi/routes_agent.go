@@ -210,6 +210,7 @@ func agentRoutes(s *Server) []route {
 				wanParam,
 				spec.String("segment", "Only `_all` is accepted: there are no network segments."),
 				spec.Flag("releases", "Include each member's Lictor release."),
+				spec.Flag("ping", "Ping the servers in the LAN pool, and mark those that do not respond within 3 seconds."),
 			},
 			Response: []Member{},
 		})),

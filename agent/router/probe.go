@@ -156,6 +156,13 @@ func (r *Router) alive(t rpc.Target, age time.Duration) bool {
 	return alive
 }
 
+// Unreachable reports whether another listed server refuses a ping, or leaves it unanswered for ProbeTimeout. Unlike the marks of
+// the list, it is never true of a server that is only slow or has recovered. Callers share one ping per ProbeAfter.
+func (r *Router) Unreachable(id string) bool {
+	t, listed := r.Servers.Find(id)
+	return listed && id != r.Servers.self && !r.alive(t, ProbeAfter)
+}
+
 // Ping reports whether a server responds. A slow server is marked unreachable meanwhile, so that other RPCs avoid it.
 func (r *Router) Ping(t rpc.Target) bool {
 	ctx, cancel := context.WithTimeout(r.ctx, ProbeTimeout)

@@ -1,6 +1,6 @@
 import type { Page, Request } from '@playwright/test';
 import { Agent } from './support/agent';
-import { audit, expect, test } from './support/fixtures';
+import { audit, auditNarrow, expect, test } from './support/fixtures';
 import { button, editor, putKeys } from './support/kv';
 import { startProxy } from './support/proxy';
 
@@ -141,6 +141,73 @@ test('without a leader, pages show stale data under a banner', async ({ page, op
   await expect(page.getByRole('table', { name: 'Raft peers' })).toContainText('stale-2');
   await expect(page.getByRole('region', { name: 'Leader' })).toContainText('Unavailable');
   await audit(page, 'overview-outage');
+});
+
+/** Starts three servers and a client agent. Their gossip is too slow to notice a failure. */
+async function startSlowGossip(name: string) {
+  const gossip = { gossip_lan: { probe_interval: '5m' } };
+  const servers: Agent[] = [];
+  for (const i of [1, 2, 3])
+    servers.push(
+      await start(`${name}-${i}`, { ...gossip, server: true, bootstrap_expect: 3, retry_join: servers.map((s) => s.lan) }),
+    );
+  const client = await start(`${name}-client`, { ...gossip, retry_join: servers.map((s) => s.lan) });
+  await client.waitForNodes(4);
+  return { servers, client };
+}
+
+for (const signal of ['SIGKILL', 'SIGSTOP']) {
+  test(`a client agent names two servers after ${signal}, without gossip`, async ({ page, open }) => {
+    const { servers, client } = await startSlowGossip('lost');
+    const note = page.getByRole('note', { name: 'Unreachable servers' });
+    const leader = page.getByRole('region', { name: 'Leader' });
+    await open(`${client.url}/ui/dc1/overview`);
+    await expect(leader).toContainText(/lost-\d/);
+    const names = [await leader.locator('.figure').innerText()];
+    names.push(names[0] === 'lost-1' ? 'lost-2' : 'lost-1');
+    const lost = servers.filter((_, i) => names.includes(`lost-${i + 1}`));
+    for (const server of lost) process.kill(server.pid!, signal);
+    await expect(note).toHaveText(new RegExp(`cannot reach 2 servers${names.sort().join(' .*')} `));
+    await expect(leader).toContainText('Unavailable');
+    await expect(page.getByRole('alert')).toContainText('has no leader');
+    await expect(page.getByRole('table', { name: 'Raft peers' })).toBeVisible();
+    await audit(page, `overview-${signal}`);
+    await auditNarrow(page, `overview-${signal}`);
+    if (signal === 'SIGKILL') return;
+    for (const server of lost) process.kill(server.pid!, 'SIGCONT');
+    await expect(note).toHaveCount(0);
+  });
+}
+
+test('a server that answers a ping late is not named', async ({ page, open }) => {
+  const { servers, client } = await startSlowGossip('slow');
+  await open(`${client.url}/ui/dc1/overview`);
+  await expect(page.getByRole('region', { name: 'Leader' })).toContainText(/slow-\d/);
+  await page.route(
+    '**/v1/agent/members*',
+    async (route) => {
+      // After a second, the agent's requests begin to avoid the server.
+      process.kill(servers[0]!.pid!, 'SIGSTOP');
+      setTimeout(() => process.kill(servers[0]!.pid!, 'SIGCONT'), 1200);
+      await route.continue();
+    },
+    { times: 1 },
+  );
+  for (let polls = 0; polls < 2; polls++) {
+    const response = await page.waitForResponse('**/v1/agent/members*');
+    expect(await response.text()).not.toContain('Unreachable');
+  }
+  await expect(page.getByRole('note', { name: 'Unreachable servers' })).toHaveCount(0);
+});
+
+test('reads that wait for a leader leave a connection for the banner', async ({ page, open, agent }) => {
+  const proxy = await startProxy(agent.url, { '/': '/' });
+  cleanups.push(proxy.stop);
+  proxy.holdExcept(/^\/ui\/|^\/v1\/($|status\/leader|agent\/(members|problems))/);
+  await open(`${proxy.url}/ui/dc1/overview`);
+  await expect(page.getByRole('heading', { name: 'Overview' })).toBeVisible();
+  // The held reads end only after 14 seconds.
+  for (let polls = 0; polls < 2; polls++) await page.waitForResponse('**/v1/status/leader', { timeout: 10_000 });
 });
 
 test("a proxy's HTML is never shown, nor taken for the agent's answer", async ({ page, open }) => {

@@ -29,6 +29,35 @@ export async function holdForQuery<T>(signal: AbortSignal, run: (signal: AbortSi
   }
 }
 
+// Without a leader, the agent holds many reads for seconds. Two connections stay free for the requests that report the outage.
+const maxReads = 3;
+let reads = 0;
+const waiting = new Set<() => void>();
+
+function awaitTurn(signal: AbortSignal) {
+  return new Promise<void>((resolve) => {
+    const wake = () => {
+      waiting.delete(wake);
+      signal.removeEventListener('abort', wake);
+      resolve();
+    };
+    waiting.add(wake);
+    signal.addEventListener('abort', wake);
+  });
+}
+
+/** Runs a read that does not block once fewer than maxReads are in flight. */
+export async function inTurn<T>(signal: AbortSignal, run: () => Promise<T>) {
+  while (reads >= maxReads && !signal.aborted) await awaitTurn(signal);
+  reads++;
+  try {
+    return await run();
+  } finally {
+    reads--;
+    for (const wake of [...waiting]) wake();
+  }
+}
+
 let pollers = new AbortController();
 
 /** Aborts at the next refreshPolls. */

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { hasInput } from '../app/router';
 import { send, withParams, type APIError, type Params } from './client';
-import { connectionHeld, holdForQuery, holdForStream, nextRefresh } from './connection';
+import { connectionHeld, holdForQuery, holdForStream, inTurn, nextRefresh } from './connection';
 import { runWhileVisible, sleep } from './live';
 import { leaderless } from './outage';
 
@@ -29,6 +29,8 @@ export interface QueryOptions<T> {
   optional?: boolean;
   /** After a 403, send no request until the token changes. */
   stopIfDenied?: boolean;
+  /** Do not wait for the page's other reads. Only for a request that reports an outage, and so needs no leader. */
+  urgent?: boolean;
   /** Replaces JSON.parse. It must be the same function on every render. */
   parse?: (text: string) => T;
 }
@@ -61,7 +63,7 @@ async function read(url: string, optional: boolean | undefined, signal: AbortSig
 /** Reads a JSON endpoint. A null path sends no request. */
 export function useQuery<T>(
   path: string | null,
-  { params, blocking, main, poll, optional, stopIfDenied, parse = JSON.parse }: QueryOptions<T> = {},
+  { params, blocking, main, poll, optional, stopIfDenied, urgent, parse = JSON.parse }: QueryOptions<T> = {},
 ): Query<T> & { reload: () => void } {
   const url = path && withParams(path, params);
   const [state, setState] = useState<Query<T> & { url?: string }>({});
@@ -70,14 +72,12 @@ export function useQuery<T>(
     if (!url) return;
     const mayBlock = (index: number) => index > 0 && (main || !connectionHeld()) && !leaderless.peek();
     const follow = async (signal: AbortSignal) => {
+      const readNow = () => read(url, optional, signal);
+      const readOnce = () => (urgent || main ? readNow() : inTurn(signal, readNow));
       for (let index = 0; !signal.aborted;) {
         const refresh = nextRefresh();
         const block = (held: AbortSignal) => read(url, optional, held, index);
-        const result = await (!mayBlock(index)
-          ? read(url, optional, signal)
-          : main
-            ? block(signal)
-            : holdForQuery(signal, block));
+        const result = await (!mayBlock(index) ? readOnce() : main ? block(signal) : holdForQuery(signal, block));
         if (!result || signal.aborted) continue;
         const { filtered, nextCursor } = result;
         setState({ url, data: parse(result.text || 'null'), filtered, nextCursor, updated: Date.now() });
@@ -90,7 +90,7 @@ export function useQuery<T>(
     };
     const onError = (error: APIError) => setState((last) => failed(last, url, error));
     return runWhileVisible(main ? (signal) => holdForStream(() => follow(signal)) : follow, onError, stopIfDenied);
-  }, [url, blocking, main, poll, optional, stopIfDenied, parse, reloads]);
+  }, [url, blocking, main, poll, optional, stopIfDenied, urgent, parse, reloads]);
   return { ...(state.url === url ? state : {}), reload: () => setReloads((n) => n + 1) };
 }
 

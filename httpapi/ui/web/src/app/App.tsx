@@ -20,7 +20,6 @@ export function App() {
   const { dc, section: name, path } = route.value;
   const section = sections.find((s) => s.name === name)?.name;
   const datacenters = useQuery<string[]>('/v1/catalog/datacenters', { poll: 15_000 }).data;
-  // This request precedes those of the page, which can use up the browser's connections while they wait for a leader.
   const problems = useProblems();
   const needAction = problems.filter((group) => group.needsAction).length;
   const problemsLink = needAction > 0 && section !== 'overview' && <ProblemsLink total={needAction} />;

@@ -31,7 +31,7 @@ interface Props {
 /** Explains an outage above the page. The page stays mounted, so that unsaved input survives. */
 export function ClusterStatus({ datacenters, problemsLink, children }: Props) {
   const { dc, section } = route.value;
-  const leader = useQuery<string>('/v1/status/leader', { poll: 3000 });
+  const leader = useQuery<string>('/v1/status/leader', { poll: 3000, urgent: true });
   const unknown = leader.data === undefined && dc !== settings.Datacenter && datacenters?.includes(dc) === false;
   const outage = describeOutage(leader, dc);
   const noLeader = leader.data === '';

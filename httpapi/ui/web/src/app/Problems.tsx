@@ -23,7 +23,7 @@ export type ProblemGroup = Problem & { subjects: Problem[]; needsAction: boolean
 
 /** Polls the problems of the agent that serves the UI. Those that need action come first. It returns none if the request fails. */
 export function useProblems(): ProblemGroup[] {
-  const { data, error } = useQuery<Problem[]>('/v1/agent/problems', { poll: 3000, stopIfDenied: true });
+  const { data, error } = useQuery<Problem[]>('/v1/agent/problems', { poll: 3000, stopIfDenied: true, urgent: true });
   if (error || !data) return [];
   return data
     .filter((problem) => problem === data.find(({ Code }) => Code === problem.Code))

@@ -6,11 +6,12 @@ import type { AddressInfo } from 'node:net';
 export async function startProxy(upstream: string, prefixes: Record<string, string>, dropHeaders: string[] = []) {
   const streams: IncomingMessage[] = [];
   let stalled = false;
+  let forwards = /./;
   const server = createServer((incoming, outgoing) => {
     const [from, to] = Object.entries(prefixes).find(([prefix]) => incoming.url?.startsWith(prefix)) ?? [];
     if (!from) return void outgoing.writeHead(404).end('no proxy route');
     const isStream = incoming.url?.includes('/v1/watch');
-    if (isStream && stalled) return;
+    if ((isStream && stalled) || !forwards.test(incoming.url ?? '')) return;
     for (const name of dropHeaders) delete incoming.headers[name];
     const forwarded = request(upstream + to + incoming.url?.slice(from.length), {
       method: incoming.method,
@@ -28,6 +29,8 @@ export async function startProxy(upstream: string, prefixes: Record<string, stri
   return {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     stop: () => server.close().closeAllConnections(),
+    /** Leaves the requests for other paths unanswered. */
+    holdExcept: (paths: RegExp) => void (forwards = paths),
     /** Stops forwarding /v1/watch, but keeps its connections open. */
     stallStreams() {
       stalled = true;

@@ -1,3 +1,4 @@
+import { ifLeader } from '../../api/outage';
 import { useQuery } from '../../api/useQuery';
 import { formatTime } from '../../components/format';
 
@@ -9,7 +10,7 @@ interface Report {
 
 /** Warns if the latest replica verification found a difference. It shows nothing otherwise, also without permission. */
 export function Replicas() {
-  const { data } = useQuery<Report>('/v1/operator/verify', { poll: 15_000, stopIfDenied: true });
+  const { data } = useQuery<Report>(ifLeader('/v1/operator/verify'), { poll: 15_000, stopIfDenied: true });
   if (data?.Status !== 'different') return null;
   return (
     <div class="notice critical" role="alert">

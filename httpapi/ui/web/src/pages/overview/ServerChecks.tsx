@@ -1,3 +1,4 @@
+import { ifLeader } from '../../api/outage';
 import { useQuery } from '../../api/useQuery';
 import { count } from '../../components/format';
 import { NodeLink } from '../../components/NodeLink';
@@ -28,7 +29,7 @@ function Unassigned({ Checks, ConsulESM }: Report) {
 
 /** Shows the checks of external nodes and cluster registrations. It is hidden if they are unused, and without permission. */
 export function ServerChecks() {
-  const { data, error } = useQuery<Report>('/v1/operator/server-checks', { poll: 10_000, stopIfDenied: true });
+  const { data, error } = useQuery<Report>(ifLeader('/v1/operator/server-checks'), { poll: 10_000, stopIfDenied: true });
   const servers = data?.Servers ?? [];
   if (!data || error || !(servers.length || data.Checks || data.Heartbeats)) return null;
   return (

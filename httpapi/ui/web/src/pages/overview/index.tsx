@@ -13,10 +13,11 @@ import { Security } from './Security';
 import { ServerChecks } from './ServerChecks';
 import { Servers } from './Servers';
 import { Summary } from './Summary';
-import { UnreachableServers } from './UnreachableServers';
+import { UnreachableServers, useUnreachableServers } from './UnreachableServers';
 
 export default function Overview() {
-  const autopilot = useAutopilot();
+  const unreachable = useUnreachableServers();
+  const autopilot = useAutopilot(unreachable.map((server) => server.Name));
   const checks = useWatch<{ checks: Check; 'service-checks': Check }>({
     checks: ['critical', 'warning'],
     'service-checks': backupService,
@@ -25,7 +26,7 @@ export default function Overview() {
   return (
     <Page title="Overview">
       <div class="stack overview">
-        <UnreachableServers />
+        <UnreachableServers servers={unreachable} />
         <Replicas />
         <FailingChecks query={checks} history={history} />
         <Summary autopilot={autopilot} />
