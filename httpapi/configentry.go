@@ -64,7 +64,7 @@ func parseConfigPath(r *http.Request) (kind, name string, hasName bool) {
 	return strings.Cut(strings.TrimPrefix(r.URL.Path, "/v1/config/"), "/")
 }
 
-// get handles GET /v1/config/KIND and GET /v1/config/KIND/NAME.
+// get handles GET /v1/config/KIND and GET /v1/config/KIND/NAME, the latter with ?warnings.
 func (h configEntryHandler) get(w http.ResponseWriter, r *http.Request) (any, error) {
 	kind, name, hasName := parseConfigPath(r)
 	if !hasName {
@@ -78,7 +78,11 @@ func (h configEntryHandler) get(w http.ResponseWriter, r *http.Request) (any, er
 	if len(result.Value().Rows) == 0 {
 		return nil, &statusError{http.StatusNotFound, fmt.Sprintf("Config entry not found for %q / %q", kind, name)}
 	}
-	return result.Value().Rows[0], nil
+	e := result.Value().Rows[0]
+	if !parameters(r).Has("warnings") || h.EntryWarnings == nil {
+		return e, nil
+	}
+	return struct{ Warnings []string }{h.EntryWarnings(r, rpcHeader(r).Token, e)}, nil
 }
 
 func (h configEntryHandler) writeEntries(w http.ResponseWriter, r *http.Request, result view.Answer[configentry.Listing], err error) (any, error) {

@@ -52,6 +52,8 @@ func configEntryRoutes(s *Server) []route {
 			Permission: "`service:read` for service and gateway kinds, `intention:read` for `service-intentions`, none for `proxy-defaults` and `mesh`, and " +
 				"`mesh:read` for other kinds.",
 			Features: spec.Read,
+			Params: []spec.Param{spec.Flag("warnings", "Instead of the entry, return an object with `Warnings`: those that `lictor config write` "+
+				"prints for it, about the proxies of this agent's datacenter.")},
 			Response: configentry.Entry{},
 		}), bind(del, h.delete, spec.Operation{
 			Path:       "{kind}/{name}",

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"lictor/agent/inprocess"
 	"lictor/agent/watch"
 )
 
@@ -33,18 +34,18 @@ func (o *localAPI) Get(ctx context.Context, q watch.Request) (watch.Response, er
 	switch {
 	case ctx.Err() != nil:
 		return watch.Response{}, ctx.Err()
-	case got.full:
+	case got.Truncated:
 		return watch.Response{}, errors.New("watch response exceeds the size limit")
 	}
-	result := watch.Response{Hash: got.header.Get("X-Consul-ContentHash")}
-	result.Index, _ = strconv.ParseUint(got.header.Get("X-Consul-Index"), 10, 64)
-	switch got.status {
-	case 0, http.StatusOK:
-		result.Body = got.body.Bytes()
+	result := watch.Response{Hash: got.Header().Get("X-Consul-ContentHash")}
+	result.Index, _ = strconv.ParseUint(got.Header().Get("X-Consul-Index"), 10, 64)
+	switch got.Status {
+	case http.StatusOK:
+		result.Body = got.Body.Bytes()
 	case http.StatusNotFound:
 		result.Missing = true
 	default:
-		return watch.Response{}, watch.ResponseError(got.status, got.header, got.body.Bytes())
+		return watch.Response{}, watch.ResponseError(got.Status, got.Header(), got.Body.Bytes())
 	}
 	return result, nil
 }
@@ -56,24 +57,17 @@ func (o *localAPI) Put(ctx context.Context, path string, body []byte) ([]byte, e
 		return nil, err
 	}
 	got := o.serve(r)
-	if got.status != 0 && got.status != http.StatusOK {
-		return nil, watch.ResponseError(got.status, got.header, got.body.Bytes())
+	if got.Status != http.StatusOK {
+		return nil, watch.ResponseError(got.Status, got.Header(), got.Body.Bytes())
 	}
-	if got.body.Len() == 0 {
+	if got.Body.Len() == 0 {
 		return nil, fmt.Errorf("no response to PUT %s", path)
 	}
-	return got.body.Bytes(), nil
+	return got.Body.Bytes(), nil
 }
 
-func (o *localAPI) serve(r *http.Request) *recorder {
-	r.RequestURI = r.URL.RequestURI()
-	r.RemoteAddr = "127.0.0.1:0"
-	if o.token != "" {
-		r.Header.Set("X-Consul-Token", o.token)
-	}
-	got := &recorder{header: http.Header{}}
-	o.handler.ServeHTTP(got, r)
-	return got
+func (o *localAPI) serve(r *http.Request) *inprocess.Response {
+	return inprocess.Client{Handler: o.handler, Token: o.token, RemoteAddr: "127.0.0.1:0"}.Serve(r)
 }
 
 func (o *localAPI) parameters(q watch.Request) url.Values {
@@ -94,30 +88,4 @@ func (o *localAPI) parameters(q watch.Request) url.Values {
 		out.Set("hash", q.Hash)
 	}
 	return out
-}
-
-// maxWatchResponse limits a watch response, in bytes.
-const maxWatchResponse = 64 << 20
-
-// A recorder buffers an HTTP response.
-type recorder struct {
-	header http.Header
-	status int
-	body   bytes.Buffer
-	full   bool // the response exceeded the limit
-}
-
-func (r *recorder) Header() http.Header { return r.header }
-
-func (r *recorder) WriteHeader(status int) {
-	if r.status == 0 {
-		r.status = status
-	}
-}
-
-func (r *recorder) Write(b []byte) (int, error) {
-	if r.full = r.full || r.body.Len()+len(b) > maxWatchResponse; r.full {
-		return len(b), nil
-	}
-	return r.body.Write(b)
 }

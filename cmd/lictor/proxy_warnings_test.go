@@ -67,6 +67,16 @@ func (m *testMesh) expectWarnings(token, kind, name, fields string, texts ...str
 			m.t.Errorf("writing %s/%s with %s: warning %q, want %q", kind, name, fields, line, text)
 		}
 	}
+	var served struct{ Warnings []string }
+	read := apiclient.Request{Method: http.MethodGet, Path: "/v1/config/" + kind + "/" + name, Query: url.Values{"warnings": {""}}, Token: token}
+	m.must(m.api.Call(m.t.Context(), read, &served))
+	var printed strings.Builder
+	for _, warning := range served.Warnings {
+		fmt.Fprintf(&printed, "Warning: %s\n", warning)
+	}
+	if printed.String() != stderr {
+		m.t.Errorf("%s/%s with %s: the agent warns of %q, but the command of %q", kind, name, fields, served.Warnings, stderr)
+	}
 }
 
 func TestCommandsReportWhatBuiltinProxiesCannotEnforce(t *testing.T) {

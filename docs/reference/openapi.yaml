@@ -1710,6 +1710,13 @@ paths:
           schema:
             enum: ["", "true"]
             type: string
+        - allowEmptyValue: true
+          description: Ping the servers in the LAN pool, and mark those that do not respond within 3 seconds.
+          in: query
+          name: ping
+          schema:
+            enum: ["", "true"]
+            type: string
         - {$ref: '#/components/parameters/filter'}
       responses:
         "200":
@@ -2627,6 +2634,13 @@ paths:
           name: name
           required: true
           schema: {type: string}
+        - allowEmptyValue: true
+          description: 'Instead of the entry, return an object with `Warnings`: those that `lictor config write` prints for it, about the proxies of this agent''s datacenter.'
+          in: query
+          name: warnings
+          schema:
+            enum: ["", "true"]
+            type: string
         - {$ref: '#/components/parameters/index'}
         - {$ref: '#/components/parameters/wait'}
         - {$ref: '#/components/parameters/stale'}
@@ -4099,7 +4113,7 @@ paths:
           in: query
           name: search
           schema: {type: string}
-        - description: 'Comma-separated: `critical`, `warning`, `maintenance`, `passing` or `empty` (no checks).'
+        - description: 'Comma-separated: `critical`, `warning`, `maintenance`, `sidecar-drained`, `passing` or `empty` (no checks).'
           in: query
           name: status
           schema: {type: string}
@@ -4193,6 +4207,13 @@ paths:
           name: kind
           required: true
           schema: {type: string}
+        - allowEmptyValue: true
+          description: Add `InstanceHealth`, which counts instances by status.
+          in: query
+          name: instance-health
+          schema:
+            enum: ["", "true"]
+            type: string
         - {$ref: '#/components/parameters/index'}
         - {$ref: '#/components/parameters/wait'}
         - {$ref: '#/components/parameters/stale'}
@@ -4227,7 +4248,7 @@ paths:
           in: query
           name: search
           schema: {type: string}
-        - description: 'Comma-separated: `critical`, `warning`, `maintenance`, `passing` or `empty` (no checks).'
+        - description: 'Comma-separated: `critical`, `warning`, `maintenance`, `sidecar-drained`, `passing` or `empty` (no checks).'
           in: query
           name: status
           schema: {type: string}
@@ -4315,7 +4336,7 @@ paths:
           in: query
           name: search
           schema: {type: string}
-        - description: 'Comma-separated: `critical`, `warning`, `maintenance`, `passing` or `empty` (no checks).'
+        - description: 'Comma-separated: `critical`, `warning`, `maintenance`, `sidecar-drained`, `passing` or `empty` (no checks).'
           in: query
           name: status
           schema: {type: string}
@@ -9630,6 +9651,9 @@ components:
         Tags:
           additionalProperties: {type: string}
           type: [object, "null"]
+        Unreachable:
+          description: 'only with ?ping: a server that gossip still lists does not respond'
+          type: boolean
       type: object
     MeshEntry:
       properties:
@@ -10547,6 +10571,10 @@ components:
         Maintenance: {format: int64, type: integer}
         MaintenanceReason: {description: of one instance in maintenance, type: string}
         Passing: {format: int64, type: integer}
+        SidecarDrained:
+          description: the part of Maintenance in which only a sidecar is drained
+          format: int64
+          type: integer
         Unchecked: {format: int64, type: integer}
         Warning: {format: int64, type: integer}
       type: object

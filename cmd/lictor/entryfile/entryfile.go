@@ -62,6 +62,20 @@ func ProxyWarnings(ctx context.Context, cl *apiclient.Client, e *configentry.Ent
 	return warnings
 }
 
+// AllWarnings returns the Warnings and the ProxyWarnings of a stored entry.
+func AllWarnings(ctx context.Context, cl *apiclient.Client, e *configentry.Entry) []string {
+	return append(Warnings(e), ProxyWarnings(ctx, cl, e)...)
+}
+
+// WarningsVia is AllWarnings for an agent, which serves them to the web UI.
+func WarningsVia(ctx context.Context, api http.RoundTripper, e *configentry.Entry) []string {
+	cl, err := apiclient.New(apiclient.Config{Transport: api})
+	if err != nil {
+		return append(Warnings(e), "failed to check the built-in proxies: "+err.Error())
+	}
+	return AllWarnings(ctx, cl, e)
+}
+
 // permissiveModeWarnings describes the settings that admit traffic without mutual TLS.
 func permissiveModeWarnings(e *configentry.Entry) []string {
 	var settings struct {

@@ -1,6 +1,6 @@
 // Package proxycheck finds the settings that running built-in proxies cannot enforce, and the extensions that Envoy proxies cannot
-// apply, for "config write" and "troubleshoot service". It finds the proxies in the catalog, and leaves the verdict on their settings
-// to proxy.Unenforceable and package extension.
+// apply, for "config write", "troubleshoot service" and the web UI. It finds the proxies in the catalog, and leaves the verdict on
+// their settings to proxy.Unenforceable and package extension.
 package proxycheck
 
 import (

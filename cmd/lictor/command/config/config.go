@@ -150,7 +150,7 @@ func NewWrite(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Config entry not updated: %s/%s", e.Kind, e.Name)
 		}
 		c.PrintTextf("Config entry written: %s/%s\n", e.Kind, e.Name)
-		for _, warning := range append(entryfile.Warnings(e), entryfile.ProxyWarnings(ctx, cl, e)...) {
+		for _, warning := range entryfile.AllWarnings(ctx, cl, e) {
 			c.Warnf("Warning: %s\n", warning)
 		}
 		return nil

@@ -1,4 +1,5 @@
-import type { Page } from '@playwright/test';
+import type { Locator, Page } from '@playwright/test';
+import type { Agent } from './support/agent';
 import { audit, auditNarrow, expect, test } from './support/fixtures';
 import { button } from './support/kv';
 
@@ -9,6 +10,11 @@ async function refused(page: Page, submit: string, label: string, message: strin
   await button(page, submit).click();
   await expect(field(page, label)).toHaveAccessibleDescription(message);
   await expect(page.getByRole('alert')).toHaveCount(1);
+}
+
+async function aligned(first: Locator, second: Locator) {
+  const [a, b] = await Promise.all([first.boundingBox(), second.boundingBox()]);
+  expect(Math.abs(a!.y - b!.y)).toBeLessThan(4);
 }
 
 test("an intention's paths and header names are trimmed, and refused at their field", async ({ page, open, agent }) => {
@@ -22,6 +28,7 @@ test("an intention's paths and header names are trimmed, and refused at their fi
   await page.getByLabel('Path match').selectOption('Regular expression');
   await field(page, 'Path').fill('*/admin');
   await refused(page, 'Save', 'Path', /^Permission 1: the path is not a valid regular expression/);
+  await aligned(field(page, 'Path'), page.getByLabel('Path match'));
   await audit(page, 'intention-refused');
   await auditNarrow(page, 'intention-refused');
 
@@ -32,6 +39,10 @@ test("an intention's paths and header names are trimmed, and refused at their fi
   await field(page, 'Header name').pressSequentially('x env ');
   await field(page, 'Header value').fill('Bearer ');
   await refused(page, 'Save', 'Header name', 'Permission 1: the name of header 1 "x env" is not a valid header name');
+  await aligned(field(page, 'Header name'), field(page, 'Header value'));
+  await aligned(field(page, 'Header name'), button(page, 'Remove header'));
+  await audit(page, 'intention-header-refused');
+  await auditNarrow(page, 'intention-header-refused');
   await field(page, 'Header name').fill(' x-env ');
   await button(page, 'Save').click();
   await expect(page.getByText('Intention saved')).toBeVisible();
@@ -102,10 +113,67 @@ test('bad numbers, durations and tokens are refused in plain words', async ({ pa
   await refused(page, 'Save', 'Keys', 'Keys must be a whole number.');
 });
 
-test('the review of a config entry warns of permissive mode', async ({ page, open }) => {
+/** Registers a sidecar as the built-in proxy does. */
+const registerBuiltinProxy = (agent: Agent, service: string, Config = {}) =>
+  agent.api('PUT', '/v1/catalog/register', {
+    Node: 'form-mesh',
+    Address: '192.0.2.1',
+    Service: {
+      Kind: 'connect-proxy',
+      Service: `${service}-proxy`,
+      Port: 21000,
+      Meta: { 'lictor-builtin-proxy': 'sidecar' },
+      Proxy: { DestinationServiceName: service, Config },
+    },
+  });
+
+test("a config entry gets the CLI's refusals and warnings below its editor", async ({ page, open, agent }) => {
+  const notice = page.getByRole('alert');
+  async function save(fields: object) {
+    await page.getByRole('textbox', { name: 'Config entry' }).press('Control+A');
+    await page.keyboard.insertText(JSON.stringify({ Kind: 'service-defaults', Name: 'form-warned', ...fields }));
+    await button(page, 'Review changes').click();
+    await button(page, 'Save').click();
+    await expect(page.getByRole('dialog')).toHaveCount(0);
+  }
+  await registerBuiltinProxy(agent, 'form-warned');
   await open('/ui/dc1/config/create/service-defaults');
-  const entry = { Kind: 'service-defaults', Name: 'form-permissive', MutualTLSMode: 'permissive' };
-  await page.getByRole('textbox', { name: 'Config entry' }).fill(JSON.stringify(entry));
-  await button(page, 'Review changes').click();
-  await expect(page.getByRole('dialog')).toContainText('without mutual TLS');
+  await save({ Protocl: 'http' });
+  await expect(notice).toContainText('Protocl');
+  await audit(page, 'config-refused');
+  await save({ Protocol: 'http', RateLimits: { InstanceLevel: { RequestsPerSecond: 5 } } });
+  await expect(notice).toHaveText(/needs review.*built-in proxy of form-warned: ignoring RateLimits/);
+  await audit(page, 'config-warnings');
+  await auditNarrow(page, 'config-warnings');
+  await agent.api('PUT', '/v1/config', { Kind: 'mesh', AllowEnablingPermissiveMutualTLS: true });
+  await save({ MutualTLSMode: 'permissive' });
+  await expect(notice).toHaveText(/needs reviewMutualTLSMode=permissive makes proxies accept traffic without mutual TLS/);
+  await save({ Protocol: 'http' });
+  await expect(page).toHaveURL(/\/config$/);
+  for (const entry of ['mesh/mesh', 'service-defaults/form-warned']) await agent.api('DELETE', `/v1/config/${entry}`);
+  await agent.api('PUT', '/v1/catalog/deregister', { Node: 'form-mesh' });
+});
+
+test('an intention that the built-in proxy cannot enforce gets its warning', async ({ page, open, agent }) => {
+  await registerBuiltinProxy(agent, 'form-raw', { protocol: 'tcp' });
+  await agent.api('PUT', '/v1/config', { Kind: 'service-defaults', Name: 'form-raw', Protocol: 'http' });
+  await open('/ui/dc1/intentions/create?source=form-web&destination=form-raw');
+  await page.getByLabel('Action').selectOption('l7');
+  await button(page, 'Save').click();
+  await expect(page.getByRole('alert')).toHaveText(/built-in proxy of form-raw: .*set the protocol to http/);
+  await field(page, 'Path').fill('/v2');
+  for (const name of ['Add header', 'Remove header']) await button(page, name).click(); // the servers drop an empty list
+  await button(page, 'Save').click();
+  await expect
+    .poll(async () => JSON.stringify(await agent.api('GET', '/v1/config/service-intentions/form-raw')))
+    .toContain('/v2');
+  await expect(button(page, 'Save')).toBeEnabled();
+  await expect(page.getByRole('alert')).toContainText('built-in proxy of form-raw');
+  await audit(page, 'intention-warnings');
+  await auditNarrow(page, 'intention-warnings');
+  await page.getByLabel('Action').selectOption('allow');
+  await button(page, 'Save').click();
+  await expect(page).toHaveURL(/\/intentions$/);
+  for (const kind of ['service-intentions', 'service-defaults']) await agent.api('DELETE', `/v1/config/${kind}/form-raw`);
+  await agent.api('PUT', '/v1/catalog/deregister', { Node: 'form-mesh' });
 });

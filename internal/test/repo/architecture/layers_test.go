@@ -49,7 +49,7 @@ var restrictions = []struct {
 	{[]string{"docs/examples"}, "", nil, "examples use only public clients"},
 }
 
-// unrestricted is exempt from the restriction of its parent: it runs in the CLI, not in the proxy.
+// unrestricted is exempt from the restriction of its parent: it does not run in the proxy.
 const unrestricted = "internal/proxy/proxycheck"
 
 func within(name, parent string) bool { return name == parent || strings.HasPrefix(name, parent+"/") }

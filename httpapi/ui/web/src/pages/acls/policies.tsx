@@ -4,6 +4,7 @@ import { settings } from '../../app/settings';
 import { TextField } from '../../components/Form';
 import { Card } from '../../components/Page';
 import { RefusalNotice, useRefusal } from '../../components/Refusal';
+import { Warnings } from '../../components/Warnings';
 import { Editor } from '../../editor/Editor';
 import { DatacentersField, DescriptionField } from './fields';
 import { ItemList } from './ItemList';
@@ -22,15 +23,7 @@ function RuleWarnings({ id }: { id: string }) {
     optional: true,
     stopIfDenied: true,
   });
-  if (!data?.Warnings) return null;
-  return (
-    <div class="notice warning" role="alert">
-      <strong>The saved rules need review</strong>
-      {data.Warnings.map((warning, i) => (
-        <span key={i}>{warning}</span>
-      ))}
-    </div>
-  );
+  return <Warnings title="The saved rules need review" warnings={data?.Warnings} />;
 }
 
 function Fields({ draft, update, readOnly }: FieldsProps<Policy>) {

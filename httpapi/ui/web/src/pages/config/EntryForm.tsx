@@ -1,11 +1,14 @@
 import { useState } from 'preact/hooks';
+import type { APIError } from '../../api/client';
 import { useAction } from '../../api/useAction';
-import { href, useUnsavedGuard } from '../../app/router';
+import { href, navigate, useUnsavedGuard } from '../../app/router';
 import { ReadOnlyNotice } from '../../auth/IfAllowed';
 import { useAllowed } from '../../auth/permissions';
 import { Empty, ErrorNotice } from '../../components/States';
+import { toast } from '../../components/Toast';
 import { Editor } from '../../editor';
 import { formatEntry, nameOf, readFromPrimary, writePermission, type Entry } from './entries';
+import { EntryWarnings, needsReview } from './EntryWarnings';
 import { ExternalSource } from './ExternalSource';
 import { ReviewDialog, type Change } from './ReviewDialog';
 
@@ -35,6 +38,17 @@ export function EntryForm({ stored, template }: { stored: Entry | null; template
     const entry = parse(text, base);
     setChange({ entry, base, current: await readFromPrimary(entry.Kind, nameOf(entry)) });
   }
+  function showRefusal(refusal: APIError) {
+    setChange(undefined);
+    run(() => Promise.reject(refusal));
+  }
+  async function leave(entry: Entry) {
+    const stays = await needsReview(entry.Kind, nameOf(entry));
+    toast(stays ? 'Config entry saved, with warnings' : 'Config entry saved');
+    setChange(undefined);
+    setDraft(undefined);
+    navigate(stays ? href('config', entry.Kind, nameOf(entry)) : href('config'), { replace: stays });
+  }
   return (
     <>
       <ExternalSource meta={stored?.Meta} />
@@ -47,6 +61,7 @@ export function EntryForm({ stored, template }: { stored: Entry | null; template
         onValidate={setProblem}
       />
       <ErrorNotice error={error} />
+      {stored && <EntryWarnings key={stored.ModifyIndex} kind={stored.Kind} name={nameOf(stored)} />}
       {readOnly ? (
         <ReadOnlyNotice needs={needs} />
       ) : (
@@ -63,7 +78,15 @@ export function EntryForm({ stored, template }: { stored: Entry | null; template
           </a>
         </div>
       )}
-      {change && <ReviewDialog change={change} onConflict={review} onClose={() => setChange(undefined)} />}
+      {change && (
+        <ReviewDialog
+          change={change}
+          onSaved={() => leave(change.entry)}
+          onConflict={review}
+          onRefused={showRefusal}
+          onClose={() => setChange(undefined)}
+        />
+      )}
     </>
   );
 }

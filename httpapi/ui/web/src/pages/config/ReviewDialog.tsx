@@ -1,8 +1,7 @@
+import { toAPIError, type APIError } from '../../api/client';
 import { useAction } from '../../api/useAction';
-import { href, navigate } from '../../app/router';
 import { Dialog } from '../../components/Dialog';
 import { ErrorNotice } from '../../components/States';
-import { toast } from '../../components/Toast';
 import { Diff } from '../../editor';
 import { formatEntry, replaceEntry, type Entry } from './entries';
 
@@ -21,39 +20,39 @@ function describeConflict({ base, current }: Change) {
   return 'This entry changed while you were editing. The diff shows what you would overwrite.';
 }
 
-const admitsPlaintext = (entry: Entry) => entry.MutualTLSMode === 'permissive' || entry.AllowEnablingPermissiveMutualTLS;
-
-export function ReviewDialog({
-  change,
-  onConflict,
-  onClose,
-}: {
+interface Props {
   change: Change;
+  onSaved: () => Promise<void>;
   onConflict: () => Promise<void>;
+  /** The entry is invalid, so the user must edit it. */
+  onRefused: (error: APIError) => void;
   onClose: () => void;
-}) {
+}
+
+/** Servers refuse an entry with 400 or 500. After other errors, saving again can succeed. */
+const isRefusal = ({ status }: APIError) => status === 400 || status === 500;
+
+export function ReviewDialog({ change, onSaved, onConflict, onRefused, onClose }: Props) {
   const { run, busy, error } = useAction();
   const conflict = describeConflict(change);
   const overwrites = conflict && change.current;
   async function save() {
-    if (!(await replaceEntry(change.current, change.entry))) {
-      await onConflict();
-      throw new Error('Not saved: the check-and-set in the primary datacenter failed.');
+    let saved: boolean;
+    try {
+      saved = await replaceEntry(change.current, change.entry);
+    } catch (error) {
+      if (!isRefusal(toAPIError(error))) throw error;
+      return onRefused(toAPIError(error));
     }
-    toast('Config entry saved');
-    navigate(href('config'));
+    if (saved) return onSaved();
+    await onConflict();
+    throw new Error('Not saved: the check-and-set in the primary datacenter failed.');
   }
   return (
     <Dialog scope="global" wide title="Review changes" onClose={onClose}>
       {conflict && (
         <p class="notice warning" role="alert">
           {conflict}
-        </p>
-      )}
-      {admitsPlaintext(change.entry) && (
-        <p class="notice warning">
-          Permissive mode lets proxies accept traffic without mutual TLS, to which intentions do not apply. Use it only while
-          services move into the mesh.
         </p>
       )}
       <Diff before={formatEntry(change.current)} after={formatEntry(change.entry)} />

@@ -8,8 +8,6 @@ export interface Entry {
   /** The mesh entry has no name. */
   Name?: string;
   Meta?: Record<string, string>;
-  MutualTLSMode?: string;
-  AllowEnablingPermissiveMutualTLS?: boolean;
   ModifyIndex?: number;
 }
 

@@ -8,10 +8,11 @@ import { Card } from '../../components/Page';
 import { ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
 import { WriteScope } from '../../components/WriteScope';
-import type { Action, Intention } from './intentions';
+import { EntryWarnings, needsReview } from '../config/EntryWarnings';
+import { slug, type Action, type Intention } from './intentions';
 import { newPermission, Permissions } from './Permissions';
 import { ServicePair } from './ServicePair';
-import { saveIntention } from './write';
+import { readIntention, saveIntention } from './write';
 
 const actions: [Action | 'l7', string][] = [
   ['allow', 'Allow all connections'],
@@ -21,17 +22,25 @@ const actions: [Action | 'l7', string][] = [
 
 export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: boolean }) {
   const [draft, setDraft] = useState(initial);
+  const [saved, setSaved] = useState(initial);
   const { run, busy, error } = useAction();
   const permissions = draft.Permissions ?? [newPermission];
   const needs: Permission = isNew ? ['intention', 'write-any'] : ['intention', 'write', initial.DestinationName];
   const readOnly = useAllowed([needs]) === false;
-  useUnsavedGuard(JSON.stringify(draft) !== JSON.stringify(initial));
+  useUnsavedGuard(JSON.stringify(draft) !== JSON.stringify(saved));
   async function save() {
     const names = isNew && { SourceName: draft.SourceName.trim(), DestinationName: draft.DestinationName.trim() };
     const intention = { ...draft, ...names, Permissions: draft.Action ? undefined : permissions };
-    if (!(await saveIntention(intention, isNew ? undefined : initial))) return;
-    toast('Intention saved');
-    navigate(href('intentions'));
+    if (!(await saveIntention(intention, isNew ? undefined : saved))) return;
+    if (!(await needsReview('service-intentions', intention.DestinationName))) {
+      toast('Intention saved');
+      return navigate(href('intentions'));
+    }
+    toast('Intention saved, with warnings');
+    if (isNew) return navigate(href('intentions', slug(intention)), { replace: true });
+    const stored = await readIntention(intention);
+    setSaved(stored);
+    setDraft(stored);
   }
   return (
     <Form error={error} onSubmit={() => run(save)}>
@@ -57,6 +66,7 @@ export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: 
         {!draft.Action && <Permissions value={permissions} onChange={(list) => setDraft({ ...draft, Permissions: list })} />}
       </fieldset>
       <ErrorNotice error={error} />
+      {!isNew && <EntryWarnings key={JSON.stringify(saved)} kind="service-intentions" name={saved.DestinationName} />}
       {readOnly ? (
         <ReadOnlyNotice needs={needs} />
       ) : (

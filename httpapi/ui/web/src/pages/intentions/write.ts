@@ -1,4 +1,5 @@
-import { send, toAPIError } from '../../api/client';
+import { request, send, toAPIError } from '../../api/client';
+import { settings } from '../../app/settings';
 import { confirmAction } from '../../components/Dialog';
 import { readFromPrimary, replaceEntry, type Entry } from '../config/entries';
 import { intentionsPath, type Intention, type Rule } from './intentions';
@@ -16,6 +17,10 @@ const exactParams = (i: Intention) => ({
   source: i.SourcePeer ? `peer:${i.SourcePeer}/${i.SourceName}` : i.SourceName,
   destination: i.DestinationName,
 });
+
+/** Returns an intention as the primary datacenter has stored it. */
+export const readIntention = (intention: Intention) =>
+  request<Intention>(`${intentionsPath}/exact`, { params: { ...exactParams(intention), dc: settings.PrimaryDatacenter } });
 
 /** Unlike a write of the whole entry, this is not refused because of another intention that an earlier release accepted. */
 const saveExact = (intention: Intention) =>
