@@ -5,6 +5,8 @@ package envoy
 import (
 	"net"
 	"testing"
+
+	"lictor/internal/test/kit/proccluster"
 )
 
 func TestPatchesSurviveEndpointChange(t *testing.T) {
@@ -33,13 +35,15 @@ func TestPatchesSurviveEndpointChange(t *testing.T) {
 	awaitDenied(t, s.other, httpRequests())
 }
 
+// This release refuses to store such patches, so the server runs the previous one.
 func TestPatchCannotRemoveMutualTLSOrIntentions(t *testing.T) {
 	type removal struct{ direction, resourceType, path string }
 	forEach(t, map[string]removal{
 		"filter_chains":    {"inbound", "listener", "/filter_chains"},
 		"transport_socket": {"outbound", "cluster", "/transport_socket"},
 	}, func(t *testing.T, r removal) {
-		s, invalid := startMiddle(t), patch(r.direction, r.resourceType, r.path, nil)
+		m := startMesh(t, options{drain: shortDrain, configure: func(server, _ *proccluster.Agent) { server.Path = proccluster.PreviousBinary() }})
+		s, invalid := startMiddleIn(m), patch(r.direction, r.resourceType, r.path, nil)
 		s.extend("api", invalid, patch(r.direction, "cluster", "/per_connection_buffer_limit_bytes", 40001), lua("inbound", marking("next")))
 		s.awaitConfig(s.api, "dynamic_active_clusters", `"per_connection_buffer_limit_bytes":40001`)
 		awaitHeaders(t, s.web, "api", marks("next", "next"))
