@@ -49,7 +49,7 @@ const auditResolveTimeout = 2 * time.Second
 
 // serveAudited serves a request and records its start and outcome in the audit log.
 func (s *Server) serveAudited(audit Auditor, w http.ResponseWriter, r *http.Request) {
-	s.applyDefaultToken(r)
+	r = s.withDefaultToken(r)
 	o := newOperation(r)
 	ctx, cancel := context.WithTimeout(r.Context(), auditResolveTimeout)
 	o.Authorizer, o.AuthorizerErr = s.Resolve(ctx, requestToken(r))

@@ -56,7 +56,7 @@ func (t *tracedRequest) end() {
 		if r.Pattern != "" {
 			operation = "HTTP " + r.Pattern
 		}
-		t.server.applyDefaultToken(r)
+		r = t.server.withDefaultToken(r)
 		write := r.Method == http.MethodPut || r.Method == http.MethodDelete
 		var subject top.Subject
 		if key, ok := strings.CutPrefix(r.URL.Path, "/v1/kv/"); ok {
