@@ -112,6 +112,8 @@ func healthNotes() []Note {
 				"Define it in a file under the same ID, or delete its file from `checks` in the data directory."},
 		{ID: "checks-beside-services", Area: health, When: Before, Impact: Breaking,
 			Text: "If a file for `services register` has checks outside its `service` block, remove the unwanted ones. The command now registers them."},
+		{ID: "node-check-id", Area: health, When: Before, Impact: Breaking,
+			Text: "If a program registers a check with the ID `serfHealth` at an agent, give that check another ID. The agent now refuses it."},
 		{ID: "deregister-minimum", Area: health, When: Before, onlyUpgrade: true,
 			Text: "If critical instances must be deregistered in less than a minute, set `check_deregister_interval_min = \"1s\"`."},
 	}
