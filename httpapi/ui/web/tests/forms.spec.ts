@@ -177,3 +177,18 @@ test('an intention that the built-in proxy cannot enforce gets its warning', asy
   for (const kind of ['service-intentions', 'service-defaults']) await agent.api('DELETE', `/v1/config/${kind}/form-raw`);
   await agent.api('PUT', '/v1/catalog/deregister', { Node: 'form-mesh' });
 });
+
+test('a save claims no warnings if their check fails', async ({ page, open, agent }) => {
+  await page.route(/[?&]warnings\b/, (route) => route.fulfill({ status: 429, body: 'rate limit exceeded' }));
+  await open('/ui/dc1/intentions/create?source=form-web&destination=form-unchecked');
+  await button(page, 'Save').click();
+  await expect(page.getByText('Intention saved')).toHaveText('Intention saved');
+
+  await open('/ui/dc1/config/create/service-defaults');
+  await page.getByRole('textbox', { name: 'Config entry' }).press('Control+A');
+  await page.keyboard.insertText(JSON.stringify({ Kind: 'service-defaults', Name: 'form-unchecked' }));
+  await button(page, 'Review changes').click();
+  await button(page, 'Save').click();
+  await expect(page.getByText('Config entry saved')).toHaveText('Config entry saved');
+  for (const kind of ['service-intentions', 'service-defaults']) await agent.api('DELETE', `/v1/config/${kind}/form-unchecked`);
+});

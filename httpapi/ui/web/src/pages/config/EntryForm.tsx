@@ -44,7 +44,7 @@ export function EntryForm({ stored, template }: { stored: Entry | null; template
   }
   async function leave(entry: Entry) {
     const stays = await needsReview(entry.Kind, nameOf(entry));
-    toast(stays ? 'Config entry saved, with warnings' : 'Config entry saved');
+    toast('Config entry saved');
     setChange(undefined);
     setDraft(undefined);
     navigate(stays ? href('config', entry.Kind, nameOf(entry)) : href('config'), { replace: stays });

@@ -32,11 +32,9 @@ export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: 
     const names = isNew && { SourceName: draft.SourceName.trim(), DestinationName: draft.DestinationName.trim() };
     const intention = { ...draft, ...names, Permissions: draft.Action ? undefined : permissions };
     if (!(await saveIntention(intention, isNew ? undefined : saved))) return;
-    if (!(await needsReview('service-intentions', intention.DestinationName))) {
-      toast('Intention saved');
-      return navigate(href('intentions'));
-    }
-    toast('Intention saved, with warnings');
+    const stays = await needsReview('service-intentions', intention.DestinationName);
+    toast('Intention saved');
+    if (!stays) return navigate(href('intentions'));
     if (isNew) return navigate(href('intentions', slug(intention)), { replace: true });
     const stored = await readIntention(intention);
     setSaved(stored);
