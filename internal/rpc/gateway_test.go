@@ -323,8 +323,8 @@ func TestGatewayRefusalsDoNotFloodTheLog(t *testing.T) {
 		g.accepts(server, "lictor/rpc", "\x01\x00")
 	}
 	g.mux.Close()
-	if log := g.log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, "problem=rpc_refused") || len(log) > 2500 {
-		t.Errorf("want one short line:\n%s", log)
+	if log := g.log.String(); strings.Count(log, "\n") != 2 || strings.Count(log, "problem=rpc_refused") != 2 || len(log) > 2500 {
+		t.Errorf("want one short line for each cause:\n%s", log)
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 	"time"
 	"unicode"
 
+	"golang.org/x/time/rate"
+
 	"lictor/internal/foundation/ratelimit"
 	"lictor/internal/foundation/shorten"
 )
@@ -42,8 +44,9 @@ type state struct {
 	entries []*entry    // oldest first
 	seen    bool        // it has been persistent
 
-	loggedAt   time.Time           // of the last failure in the log
-	firstLines *ratelimit.Throttle // by entry.key
+	loggedAt time.Time           // of the last failure in the log
+	variants *ratelimit.Throttle // by variantOf
+	ownLines *rate.Limiter       // of all variants together, because peers can cause any number of them
 }
 
 type entry struct {
@@ -51,7 +54,7 @@ type entry struct {
 	since, last       time.Time
 	count             uint64
 	expiry            *time.Timer
-	logged            bool // the log has a failure, so it also gets the recovery
+	logged            string // the variant of its last line, or "" if the log needs no recovery
 }
 
 // A failure holds the arguments of Report or Refuse.
@@ -67,7 +70,8 @@ func NewTracker(log *slog.Logger, kinds []Kind) *Tracker {
 	for _, k := range kinds {
 		k.After, k.Expires = cmp.Or(k.After, defaultAfter), cmp.Or(k.Expires, defaultExpires)
 		k.Level, k.Repeat = cmp.Or(k.Level, slog.LevelWarn), cmp.Or(k.Repeat, logInterval)
-		s := &state{Kind: k, firstLines: ratelimit.NewThrottle(logInterval)}
+		s := &state{Kind: k, variants: ratelimit.NewThrottle(logInterval)}
+		s.ownLines = rate.NewLimiter(rate.Every(logInterval/maxSubjects), 2*maxSubjects)
 		t.kinds, t.byCode[k.Code] = append(t.kinds, s), s
 	}
 	return t
@@ -124,12 +128,19 @@ func (t *Tracker) fail(code Code, f failure) {
 
 // record adds a failure, and returns the problem if a log line is due.
 func (t *Tracker) record(s *state, key, subject, text string) (_ Problem, due bool) {
+	variant := variantOf(key, subject, text)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
 	i := slices.IndexFunc(s.entries, func(e *entry) bool { return e.key == key })
-	if t.stopped || (i < 0 && len(s.entries) >= maxSubjects) {
+	if t.stopped {
 		return Problem{}, false
+	}
+	if i < 0 && len(s.entries) >= maxSubjects { // the log is the only trace of this subject
+		if s.Quiet || !s.admit(variant) {
+			return Problem{}, false
+		}
+		return t.describe(s, &entry{subject: subject, err: text, count: 1}), true
 	}
 	if i < 0 {
 		expire := func() { t.end(s.Code, func(e *entry) bool { return time.Since(e.last) >= s.Expires }) }
@@ -139,11 +150,11 @@ func (t *Tracker) record(s *state, key, subject, text string) (_ Problem, due bo
 	e := s.entries[i]
 	e.subject, e.err, e.last, e.count = strings.Clone(subject), text, now, e.count+1
 	e.expiry.Reset(s.Expires)
-	if !t.lineIsDue(s, e) {
+	if !t.lineIsDue(s, e, variant) {
 		return Problem{}, false
 	}
 	s.loggedAt = now
-	e.logged = true
+	e.logged = variant
 	return t.describe(s, e), true
 }
 
@@ -155,7 +166,7 @@ func (t *Tracker) end(code Code, ended func(*entry) bool) {
 	t.mu.Lock()
 	var recovered []Problem
 	for _, e := range s.remove(ended) {
-		if e.logged {
+		if e.logged != "" {
 			recovered = append(recovered, t.describe(s, e))
 		}
 	}
