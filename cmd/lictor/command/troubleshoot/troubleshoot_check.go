@@ -52,7 +52,7 @@ func (d *diagnosis) check(ctx context.Context, id string) error {
 		}
 		if o, ok := agentChecks[id]; ok && c.CheckID == id && c.Node == self.Config.NodeName && o.Status != c.Status {
 			d.report(finding{fmt.Sprintf("the agent reports %s for %s, but the catalog reports %s", o.Status, checkTitle(o), c.Status),
-				"If this persists, check the agent log for anti-entropy errors: lictor monitor"})
+				"If this persists, check the agent log for sync_failed or sync_delayed: lictor monitor"})
 		}
 	}
 	if _, local := agentChecks[id]; local {

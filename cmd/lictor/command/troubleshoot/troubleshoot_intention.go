@@ -79,7 +79,7 @@ func (c *callerIntentions) decide(ctx context.Context, service, datacenter strin
 		v.ambiguity = fmt.Sprintf("intentions deny %s, or depend on the request. To tell which, the token needs intention:read on %[1]s: %s", c.caller, c.readErr)
 	case match.Action == "allow":
 		v.denial = fmt.Sprintf("the intention %s allows the calls, but the destination's datacenter denies them. "+
-			"If that lasts, search the servers' logs for \"failed to replicate\"", name)
+			"If that lasts, search the servers' logs for problem=replication_failed", name)
 	case match.Action != "":
 		v.denial = fmt.Sprintf("the intention %s denies the calls. %s", name, allow)
 	default:

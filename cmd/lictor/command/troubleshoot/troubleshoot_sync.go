@@ -11,7 +11,7 @@ import (
 	"lictor/internal/apiclient"
 )
 
-const syncAdvice = "The agent syncs it when a leader is available. If this persists, check the agent log for anti-entropy errors: lictor monitor"
+const syncAdvice = "The agent syncs it when a leader is available. If this persists, check the agent log for sync_failed or sync_delayed: lictor monitor"
 
 // syncFailures reports that the agent cannot write services or checks to the catalog.
 func (d *diagnosis) syncFailures(self apiclient.Self) {
