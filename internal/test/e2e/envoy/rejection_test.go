@@ -4,10 +4,12 @@ package envoy
 
 import (
 	"encoding/base64"
+	"errors"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"testing"
 
-	"lictor/internal/test/kit/envoyproc"
 	"lictor/internal/test/kit/proccluster"
 )
 
@@ -77,7 +79,24 @@ func (s scene) denyInRejectedUpdate(permission object) {
 	eventually(t, "new connections fail after a reconnect", proccluster.True(func() bool { return httpRequests().once(direct) != nil }))
 }
 
+var nackCounter = regexp.MustCompile(`(?m)^consul_xds_server_nacks (\d+)$`)
+
+// awaitRejections reads the agent's counter, because its log omits repeated rejections.
 func (m *mesh) awaitRejections(n int64) {
 	m.t.Helper()
-	eventually(m.t, "Envoy rejects an update", func() error { return atLeast(int64(len(envoyproc.NACKs(m.Log(), ""))), n) })
+	eventually(m.t, "Envoy rejects an update", func() error {
+		res, err := m.Do(m.t.Context(), "GET", "/v1/agent/metrics?format=prometheus", "")
+		if err != nil {
+			return err
+		}
+		match := nackCounter.FindStringSubmatch(res.Body)
+		if match == nil {
+			return errors.New("the agent has counted none")
+		}
+		count, err := strconv.ParseInt(match[1], 10, 64)
+		if err != nil {
+			return err
+		}
+		return atLeast(count, n)
+	})
 }

@@ -104,7 +104,7 @@ func NACKs(agentLog, proxyID string) []string {
 	if proxyID == "" {
 		return linesWith(agentLog, "(NACK)")
 	}
-	return linesWith(agentLog, "(NACK)", "proxy="+proxyID+" ")
+	return linesWith(agentLog, "(NACK)", "subject="+proxyID+" ")
 }
 
 func linesWith(log string, texts ...string) (lines []string) {
