@@ -2,6 +2,7 @@ package local
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"lictor/catalog"
@@ -23,12 +24,15 @@ func (s *registrar) RegisterCheck(ctx context.Context, d *catalog.CheckDefinitio
 // remove that check, which ends every session on the node.
 func refuseReservedCheck(checks ...*catalog.CheckDefinition) error {
 	for _, d := range checks {
-		if d.ID == serfHealth {
+		if isNodesCheck(d.ID) {
 			return rpc.Errorf(rpc.Invalid, "Invalid check: the ID %q belongs to the node's own check: use another ID", serfHealth)
 		}
 	}
 	return nil
 }
+
+// isNodesCheck reports whether the catalog, which ignores the case of IDs, takes an ID for that of the node's own check.
+func isNodesCheck(id string) bool { return strings.EqualFold(id, serfHealth) }
 
 // addCheck persists a check, adds it to the table and starts it. The caller holds the ID locks.
 func (s *registrar) addCheck(d *catalog.CheckDefinition, token string, source Source) error {

@@ -35,7 +35,7 @@ func TestAPIRefusesTheIDOfTheNodesCheck(t *testing.T) {
 		byID, byName, ofService := ttl(time.Hour), ttl(time.Hour), ttl(time.Hour)
 		byID.ID, byID.Name, byID.ServiceID = "serfHealth", "alive", "web"
 		byName.ID, byName.Name = "", "serfHealth"
-		ofService.ID = "serfHealth"
+		ofService.ID = "SerfHealth" // the catalog ignores the case
 		ctx := context.Background()
 		for name, err := range map[string]error{
 			"by ID":        b.RegisterCheck(ctx, byID, ""),
