@@ -26,8 +26,11 @@ const (
 
 // leaveSerf runs serf's Leave, which sends all copies of the leave intent and then announces the departure. Others route to this agent
 // until the departure, and list it as failed if that overtakes the intent. The intent therefore goes to them directly first, so that
-// its copies can be hastened.
+// its copies can be hastened. A pool with more members than direct packets needs the time of regular gossip.
 func (p *Pool) leaveSerf(in *instance) error {
+	if in.serf.Memberlist().NumMembers() > directRounds*directTargets {
+		return in.serf.Leave()
+	}
 	intent, err := nextLeaveIntent(in.serf, p.cfg.memberName())
 	if err != nil {
 		return err

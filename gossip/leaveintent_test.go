@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"testing"
@@ -134,6 +135,30 @@ func TestLeaveIntentPrecedesGossip(t *testing.T) {
 			s.t.Error(err)
 		}
 	})
+}
+
+// Among thousands of members, only gossip brings the intent to all of them, so the departure must wait for it.
+func TestDepartureWaitsForGossipInLargePool(t *testing.T) {
+	for members, hastened := range map[int]bool{1000: true, 2000: false} {
+		simulate(t, func(s *sim) {
+			p := s.start(1, nil)
+			standIns := serveStandIns(s.t, s.net.Host(simHost(2)), members, func(int) netip.AddrPort { return simAddr(3) })
+			if _, err := p.Join(s.t.Context(), standIns); err != nil {
+				s.t.Fatal(err)
+			}
+			p.instance.Load().queues.Load().Members.Reset() // the join's backlog would cause extra rounds
+			time.Sleep(2 * time.Second)
+			left := make(chan error, 1)
+			go func() { left <- p.Leave(s.t.Context()) }()
+			time.Sleep(500 * time.Millisecond)
+			if got := statusOf(p, "node1"); (got == StatusLeft) != hastened {
+				s.t.Errorf("%d members: the agent is %s after 500 ms", members, got)
+			}
+			if err := <-left; err != nil {
+				s.t.Error(err)
+			}
+		})
+	}
 }
 
 func TestForceLeaveIsQuick(t *testing.T) {
