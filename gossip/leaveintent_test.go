@@ -180,6 +180,18 @@ func TestForceLeaveIsQuick(t *testing.T) {
 	})
 }
 
+// A member that is down can still be listed as alive, and must not get all copies of an intent.
+func TestForceLeaveSpreadsBesideUndetectedFailure(t *testing.T) {
+	for range 30 { // the choice of targets is random
+		simulate(t, func(s *sim) {
+			s.formPool(3, nil)
+			s.kill(2)
+			s.operatorForceLeave("node2", false)
+			s.until(time.Second, "the other member has the intent", func() bool { return statusOf(s.pools[1], "node2") == StatusLeaving })
+		})
+	}
+}
+
 func TestStateSyncDoesNotCancelLeaveIntent(t *testing.T) {
 	simulate(t, func(s *sim) {
 		s.cluster(3, nil)

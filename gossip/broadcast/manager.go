@@ -107,11 +107,12 @@ func (m *Manager) Hasten(ctx context.Context, s *serf.Serf, q Queues) {
 // sendRound runs one gossip round with the messages of some of serf's queues only. Each queue has its own limit, so that the
 // intents of a mass join do not delay queries and user events.
 func (m *Manager) sendRound(s *serf.Serf, q Queues, from ...*memberlist.TransmitLimitedQueue) {
-	for range m.cfg.GossipNodes {
-		peer, ok := m.cfg.Members.RandomPeer(m.cfg.Self)
-		if !ok {
-			return
-		}
+	peers := m.cfg.Members.SamplePeers(m.cfg.Self, m.cfg.GossipNodes) // distinct, so that one that is down cannot use up all copies
+	if len(peers) == 0 {
+		return
+	}
+	for i := range m.cfg.GossipNodes {
+		peer := peers[i%len(peers)]
 		to := &memberlist.Node{Name: peer.Name, Addr: peer.Addr, Port: peer.Port, PMax: peer.ProtocolMax}
 		for _, queue := range from {
 			msgs := queue.GetBroadcasts(overflowOverhead, overflowBytes)

@@ -62,17 +62,20 @@ func (t *Table) EachRegistering(visit func(name string, server, alive bool)) {
 	}
 }
 
-// RandomPeer returns a live member that is not named self, or false if there is none.
-func (t *Table) RandomPeer(self string) (serf.Member, bool) {
+// SamplePeers returns up to n distinct live members that are not named self. The sample is not uniform: map order favors some members.
+func (t *Table) SamplePeers(self string, n int) (peers []serf.Member) {
 	t.Sync()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for name, m := range t.members { // map order gives a random sample
+	for name, m := range t.members {
+		if len(peers) == n {
+			break
+		}
 		if m.Status == serf.StatusAlive && name != self {
-			return m.Member, true
+			peers = append(peers, m.Member)
 		}
 	}
-	return serf.Member{}, false
+	return peers
 }
 
 // OmitKnown deletes the keys of byName that name a member.
