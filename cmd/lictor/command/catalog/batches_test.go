@@ -32,8 +32,30 @@ func TestBatchesOverlapAndReportInOrder(t *testing.T) {
 		if !slices.Equal(reported, services) {
 			t.Error("the results are not in the order of the services")
 		}
-		if elapsed := time.Since(start); elapsed != 12*time.Second { // 1, 1, 2, 4, 8 and 16 requests, and then up to 32 at a time
+		if elapsed := time.Since(start); elapsed != 52*time.Second { // 1, 1 and 2 requests, and then four at a time
 			t.Errorf("200 requests of a second each took %s", elapsed)
+		}
+	})
+}
+
+// The programs of a host share its connections to the agent, and their blocking queries may use most of them.
+func TestBatchesNeedFewConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		free := make(chan struct{}, 5)
+		send := func(*catalog.ServiceDefinition) error {
+			select {
+			case free <- struct{}{}:
+			default:
+				return errors.New("too many connections")
+			}
+			time.Sleep(time.Second)
+			<-free
+			return nil
+		}
+		for s, err := range sendInBatches(numberedServices(200), servicesOrdered, send, false) {
+			if err != nil {
+				t.Errorf("%s: %v", s.Name, err)
+			}
 		}
 	})
 }
