@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"strings"
 
@@ -46,10 +47,11 @@ func (l *DeleteLimiter) AdmitTrees(ctx context.Context, az acl.Authorizer, prefi
 	return l.admit(ctx, az, func(tx *state.Tx) (int, error) {
 		var keys, withHistory, held int
 		for _, prefix := range outermost(prefixes) {
+			n := countWithHistory(tx, prefix)
 			keys += Entries.Count(tx, prefix)
-			if n := countWithHistory(tx, prefix); n > 0 {
-				withHistory += n
-				held += revision.CountHeld(tx, prefix) // the delete may evict them, to make room for its own
+			withHistory += n
+			if n > 0 && keys <= l.maxSize { // a refusal need not wait for this scan
+				held += revision.CountReleased(tx, prefix, currentRevisions(tx, prefix))
 			}
 		}
 		const advice = "Delete longer prefixes in separate requests, such as the subfolders that 'lictor kv get -keys PREFIX' lists"
@@ -106,6 +108,17 @@ func countWithHistory(tx *state.Tx, prefix string) (n int) {
 		n += Entries.Count(tx, inner)
 	}
 	return n
+}
+
+// currentRevisions yields the state of each key under a prefix.
+func currentRevisions(tx *state.Tx, prefix string) iter.Seq[*revision.Revision] {
+	return func(yield func(*revision.Revision) bool) {
+		for e := range Entries.Prefix(tx, "id", prefix) {
+			if !yield(e.InitialRevision()) {
+				return
+			}
+		}
+	}
 }
 
 // outermost returns the fewest of the prefixes that cover the same keys.

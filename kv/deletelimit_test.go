@@ -60,32 +60,36 @@ func TestSizeOfRecursiveDeletes(t *testing.T) {
 	}
 }
 
-// A second delete of a tree can evict the revisions that the first one holds.
-func TestHeldRevisionsCountTowardsADelete(t *testing.T) {
-	db := logWithFolders(t, map[string]int{"app/": 25}, "app/").DB()
-	tx := db.Write(2)
-	revision.StartUndo(tx, 1)
-	kv.RemoveTree(tx, "app/")
-	tx.Commit()
-	limiter := kv.NewDeleteLimiter(db, 100)
-	admit := func(prefix string) error {
-		done, err := limiter.AdmitTrees(t.Context(), acl.AllowAll(), prefix)
+// A delete releases earlier holds only if it is held itself, and its prefix then exceeds the hold limit of 256 MiB.
+func TestOnlyReleasedRevisionsCountTowardsADelete(t *testing.T) {
+	for name, c := range map[string]struct {
+		heldMiB, newMiB int // for each of 32 deleted keys, and for one new key
+		prefix, refusal string
+	}{
+		"far below the hold limit":    {0, 0, "app/", ""},
+		"just below the hold limit":   {7, 0, "app/", ""},
+		"reaching the hold limit":     {7, 32, "app/", "64 held revisions"},
+		"above the hold limit":        {9, 0, "app/", "64 held revisions"},
+		"a longer prefix":             {9, 0, "app/n", ""},
+		"too far above it to be held": {17, 0, "app/", ""},
+	} {
+		db := logWithFolders(t, nil, "app/").DB()
+		tx, value := db.Write(2), make([]byte, c.heldMiB<<20)
+		revision.StartUndo(tx, 1)
+		revision.StartBounds(tx)
+		for i := range 32 {
+			kv.Entries.Insert(tx, &kv.Entry{Key: fmt.Sprint("app/", i), Value: value, ModifyIndex: 1})
+		}
+		kv.RemoveTree(tx, "app/")
+		kv.Entries.Insert(tx, &kv.Entry{Key: "app/new", Value: make([]byte, c.newMiB<<20)})
+		tx.Commit()
+		done, err := kv.NewDeleteLimiter(db, 100).AdmitTrees(t.Context(), acl.AllowAll(), c.prefix)
 		if err == nil {
 			done()
 		}
-		return err
-	}
-	if err := admit("app/"); err != nil {
-		t.Errorf("repeating the delete: %v", err)
-	}
-	tx = db.Write(3)
-	kv.Set(tx, &kv.Entry{Key: "app/new"})
-	tx.Commit()
-	if err := admit("app/"); err == nil || !strings.Contains(err.Error(), "50 held revisions") {
-		t.Errorf("with a new key: got %v, want a refusal", err)
-	}
-	if err := admit("app/n"); err != nil {
-		t.Errorf("a longer prefix: %v", err)
+		if (err != nil) != (c.refusal != "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("%s: got %v, want %q", name, err, c.refusal)
+		}
 	}
 }
 

@@ -217,16 +217,6 @@ func Count(tx *state.Tx, prefix string) (n int) {
 	return n
 }
 
-// CountHeld is Count for the revisions that are exempt from MaxBytes.
-func CountHeld(tx *state.Tx, prefix string) (n int) {
-	for r := range records.Prefix(tx, "id", escape(prefix)) {
-		if r.Class == held {
-			n++
-		}
-	}
-	return n
-}
-
 // Count returns the number of stored revisions to which the setting applies.
 func (s *Setting) Count(tx *state.Tx) (n int) {
 	for range records.Prefix(tx, "age", exact(s.Prefix)) {

@@ -1,6 +1,8 @@
 package revision
 
 import (
+	"iter"
+	"math"
 	"strings"
 
 	"lictor/internal/state"
@@ -17,12 +19,41 @@ func (h *TreeHold) Pin(tx *state.Tx, s *Setting, current *Revision) {
 		h.hasRoom = map[string]bool{}
 	}
 	if _, decided := h.hasRoom[s.Prefix]; !decided {
-		u := s.usage(tx)
-		h.hasRoom[s.Prefix] = !u.Bounded || u.HeldBytes/2 < s.holdLimit()
+		h.hasRoom[s.Prefix] = s.hasRoomForTree(tx)
 	}
 	if h.hasRoom[s.Prefix] {
 		s.pin(tx, current.Key, current)
 	}
+}
+
+func (s *Setting) hasRoomForTree(tx *state.Tx) bool {
+	u := s.usage(tx)
+	return !u.Bounded || u.HeldBytes/2 < s.holdLimit()
+}
+
+// CountReleased estimates how many held revisions under a prefix a recursive delete would release, to make room for its own. deleted
+// yields the current state of its keys.
+func CountReleased(tx *state.Tx, prefix string, deleted iter.Seq[*Revision]) (n int) {
+	added := map[*Setting]int64{}
+	for value := range deleted {
+		if s := SettingFor(tx, value.Key); s != nil {
+			deletion := Revision{Key: value.Key}
+			added[s] += value.heldSize() + deletion.heldSize()
+		}
+	}
+	for s, size := range added {
+		if !s.hasRoomForTree(tx) || s.usage(tx).HeldBytes+size <= s.holdLimit() {
+			continue
+		}
+		size += s.heldBytesUnder(tx, prefix)
+		if size <= s.holdLimit() {
+			continue
+		}
+		for range s.excessHolds(tx, prefix, size, math.MaxInt64) {
+			n++
+		}
+	}
+	return n
 }
 
 // Finish enforces the hold limit after the last key. It ends holds only under the prefix scope, which includes the deleted one.
@@ -36,35 +67,52 @@ func (h *TreeHold) Finish(tx *state.Tx, scope string) {
 	}
 }
 
-// limitHeldUnder releases earlier commands under a prefix, oldest first, if the prefix alone exceeds the hold limit. It frees an
-// eighth of the limit, so that the next delete does not have to scan the records again.
+// limitHeldUnder releases earlier commands under a prefix, if the prefix alone exceeds the hold limit.
 func (s *Setting) limitHeldUnder(tx *state.Tx, prefix string) {
 	limit := s.holdLimit()
 	if s.usage(tx).HeldBytes <= limit {
 		return
 	}
-	var size int64
+	size := s.heldBytesUnder(tx, prefix)
+	if size <= limit {
+		return
+	}
+	for r := range s.excessHolds(tx, prefix, size, s.now(tx)) {
+		s.release(tx, r)
+	}
+	s.limitBytes(tx)
+}
+
+func (s *Setting) heldBytesUnder(tx *state.Tx, prefix string) (size int64) {
 	for r := range records.Prefix(tx, "id", escape(prefix)) {
 		if r.Class == held && r.Prefix == s.Prefix {
 			size += r.Revision.heldSize()
 		}
 	}
-	if size <= limit {
-		return
-	}
-	var releasing int64 // the time of the command whose revisions are being released
-	for r := range records.Prefix(tx, "age", classKey(s.Prefix, held)) {
-		enough := size <= limit-limit/8 && r.Since != releasing
-		if enough || r.Since >= s.now(tx) {
-			break
-		}
-		if strings.HasPrefix(r.Revision.Key, prefix) {
+	return size
+}
+
+// excessHolds yields the records to release under a prefix that holds size bytes: those of whole commands before now, oldest first.
+// They free an eighth of the limit, so that the next delete does not have to scan the records again.
+func (s *Setting) excessHolds(tx *state.Tx, prefix string, size, now int64) iter.Seq[*record] {
+	return func(yield func(*record) bool) {
+		limit, remaining := s.holdLimit(), size
+		var releasing int64 // the time of the command whose revisions are being released
+		for r := range records.Prefix(tx, "age", classKey(s.Prefix, held)) {
+			enough := remaining <= limit-limit/8 && r.Since != releasing
+			if enough || r.Since >= now {
+				return
+			}
+			if !strings.HasPrefix(r.Revision.Key, prefix) {
+				continue
+			}
 			releasing = r.Since
-			size -= r.Revision.heldSize()
-			s.release(tx, r)
+			remaining -= r.Revision.heldSize()
+			if !yield(r) {
+				return
+			}
 		}
 	}
-	s.limitBytes(tx)
 }
 
 // limitAllHeld is the rule before StartBounds: it releases earlier commands, oldest first, wherever the current one deleted.
