@@ -182,7 +182,8 @@ func programNotes() []Note {
 			Text: "If a program deletes, purges or rolls back a tree of keys whose prefix ends in `//`, remove the surplus slash."},
 		{ID: "large-deletes", Area: programs, When: Before, Impact: Breaking,
 			Text: "If a program deletes more than 1,000,000 keys in one request, or more than 100,000 that have KV history, " +
-				"it may exceed [a limit](docs/reference/api.md#input-limits). Make it delete longer prefixes in separate requests."},
+				"or purges more than 500,000 revisions, it may exceed [a limit](docs/reference/api.md#input-limits). " +
+				"Make it use longer prefixes in separate requests."},
 		{ID: "false-parameters", Area: programs, When: Before, Impact: Breaking,
 			Text: "If a program relies on `?stale=false` or another false parameter to turn that option on, remove the value."},
 		{ID: "missing-keys", Area: programs, When: Before, Impact: Breaking,
