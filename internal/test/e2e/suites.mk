@@ -43,7 +43,7 @@ e2e-gossip-scale: ## run a 1,000-member gossip pool and a WAN of 20 datacenters,
 	$(E2E) -timeout 60m -run TestScale ./gossip
 e2e-grpcxds: build ## run random intentions and discovery chains through grpc-go's xDS client and the built-in proxy; SEEDS=N sets how many
 	$(E2E) -parallel 4 ./internal/test/e2e/grpcxds $(if $(SEEDS),-timeout 0 -seeds $(SEEDS))
-e2e-guides: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, envoy, git, ip, jq, python3, ss and zsh
+e2e-guides: build ## run the commands of the guides and compare their output; RUN=REGEXP selects pages; needs Linux, curl, dig, envoy, git, haproxy, ip, jq, python3, ss and zsh
 	$(E2E) -parallel 4 -run 'Shell|(Pages|Demonstrations)/($(or $(value RUN),.))' ./internal/test/e2e/guides
 e2e-helm-calendar: skewable-k8s ## let the Helm chart's certificates and CA expire, on a real control plane; needs what kubernetes needs
 	$(E2E) -timeout 20m -run TestCalendar ./internal/test/e2e/kubernetes
