@@ -47,12 +47,15 @@ func startNotes() []Note {
 		{ID: "line-ends", Area: agents, When: Before, Impact: Blocking, applies: inFiles(hidesSettings),
 			Text: "If a comment in a configuration file ends in a bare carriage return, the settings after it now apply. " +
 				"Review them, and save the file with LF."},
-		{ID: "refused-files", Area: agents, When: Before, Impact: Blocking, onlyUpgrade: true, applies: inFiles(refusesNothing),
-			Text: "If a file is in UTF-16 without a byte order mark, or `snapshot_agent` has only an Azure or Google destination, the agent no longer starts. " +
-				"Save the file as UTF-8, and remove the block, which never took a backup."},
+		{ID: "utf-16", Area: agents, When: Before, Impact: Blocking, onlyUpgrade: true, applies: inFiles(refusesNothing),
+			Text: "If a configuration file is in UTF-16 without a byte order mark, the agent no longer starts. Save the file as UTF-8."},
+		{ID: "backup-destination", Area: agents, When: Before, Impact: Blocking, onlyUpgrade: true, applies: inFiles(refusesNothing),
+			Text: "If a server's `snapshot_agent` has only an Azure or Google destination, the server no longer starts. It never took a backup. " +
+				"Set `local_storage` or `aws_storage`, or remove the block."},
 		{ID: "kubernetes-manifest", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true,
-			Text: "If you use `dist/kubernetes.yaml` or the chart's `secrets.configSecret`, render [the chart](docs/operations/kubernetes.md#secrets) " +
-				"with `secrets.existingSecret` instead. Put the cluster's gossip key, management token and recovery token in that Secret, " +
+			Text: "If you use `dist/kubernetes.yaml` or the chart's `secrets.configSecret`, both are gone. " +
+				"Render [the chart](docs/operations/kubernetes.md#secrets) with `secrets.existingSecret` instead. " +
+				"Put the cluster's gossip key, management token and recovery token in that Secret, " +
 				"and keep the release name and `tls.enabled=false` if the servers have no TLS."},
 		{ID: "chart-host-path", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true,
 			Text: "If the chart runs client agents where host paths or init containers that run as root are forbidden, set `client.dataHostPath=\"\"`. " +
@@ -93,7 +96,7 @@ func aclNotes() []Note {
 			Text: "If a policy has a deny that looks like a pattern but stays literal, it may protect nothing, and changes to that policy are refused. " +
 				"Rewrite the rule."},
 		{ID: "transaction-deletes", Area: acls, When: Before, Impact: Breaking, onlyUpgrade: true, applies: ifACLs,
-			Text: "If a transaction deletes a service or its check with only `node:write`, give that token `service:write`."},
+			Text: "If a transaction deletes a service or its check with only `node:write`, it is now refused. Give that token `service:write`."},
 		{ID: "rollback-dns", Area: acls, When: After, onlyUpgrade: true,
 			Text: "If a host enrolls in place under 0.13.0, set its `acl.tokens.dns` before you roll it back. " +
 				"0.12.0 would give its DNS a token that reads all services."},
@@ -151,6 +154,10 @@ func meshNotes() []Note {
 			Text: "If callers send `..%2F` to a service or API gateway with rules on paths, change them, because such requests are now refused. " +
 				"A deny of a path also matches it with `//` or `%2F`, and API gateways normalize paths. " +
 				"A deny of a header's value also matches it in a list, such as `other,value`."},
+		{ID: "bootstrap-file", Area: mesh, When: Before, Impact: Breaking, applies: ifProxies(catalog.ConnectProxy, catalog.APIGateway, catalog.TerminatingGateway),
+			Text: "If an Envoy starts with a hand-written bootstrap file, it may reject the new rules on paths and headers, and refuse every request. " +
+				"Set `re2.max_program_size.error_level` to 1048576 in a static layer of the file's `layered_runtime`, and restart Envoy. " +
+				"A generated bootstrap or an `envoy_bootstrap_json_tpl` needs no change."},
 		{ID: "ipv6-redirect", Area: mesh, When: Before, Impact: Breaking, applies: ifProxies(catalog.ConnectProxy),
 			Text: "If other hosts reach a service's own port over IPv6, add `-exclude-inbound-port` to its `connect redirect-traffic`. " +
 				"The command now closes that port."},
@@ -158,13 +165,16 @@ func meshNotes() []Note {
 			Text: "If you create peerings only for discovery, pass `-mesh=false`, or `\"Mesh\": false` in the API. " +
 				"Under default allow, a new peer can otherwise call every exported service. `peering list` then also has a column `Mesh`."},
 		{ID: "expose-hosts", Area: mesh, When: Before, Impact: Breaking, onlyUpgrade: true,
-			Text: "If a script runs `connect expose` more than once for a service, name all of its hosts in each call."},
+			Text: "If a script runs `connect expose` more than once for a service, each call now replaces the hosts. Name all of them in each call."},
 		{ID: "new-secondary", Area: mesh, When: Before, Impact: Breaking, onlyUpgrade: true,
 			Text: "If you create a secondary datacenter, connect it to the primary and set its replication token before you start its proxies " +
 				"and `auto_encrypt` clients. They get no certificates until then."},
 		{ID: "dataplane-methods", Area: mesh, When: Before, onlyUpgrade: true,
 			Text: "If hosts that must not log in or query DNS can reach a server's gRPC port, close it to them. " +
 				"It now serves consul-dataplane, even with `connect.enable_dataplane = false`."},
+		{ID: "peer-chain", Area: mesh, When: After, onlyUpgrade: true, applies: ifProxies(catalog.ConnectProxy, catalog.TerminatingGateway),
+			Text: "If a peer's mesh CA is below another root, upgrade that peer's servers too. " +
+				"Until then they send their whole CA chain, and your Envoys trust every certificate of that root."},
 		{ID: "envoy-metrics", Area: mesh, When: Before, applies: ifProxies(catalog.ConnectProxy, catalog.TerminatingGateway),
 			Text: "If you alert on Envoy's metrics for denied calls, add their new names. " +
 				"A denied TCP caller counts in `ssl.fail_verify_san`, and no longer reaches an external authorizer. " +
@@ -184,23 +194,31 @@ func programNotes() []Note {
 			Text: "If a program deletes more than 1,000,000 keys in one request, or more than 100,000 that have KV history, " +
 				"or purges more than 500,000 revisions, it may exceed [a limit](docs/reference/api.md#input-limits). " +
 				"Make it use longer prefixes in separate requests."},
+		{ID: "blocked-keys", Area: programs, When: Before, Impact: Breaking, onlyUpgrade: true,
+			Text: "If `block_endpoints` has a path under `/v1/kv/`, it now also blocks those keys in the UI and under `/v1/kv-`, such as `/v1/kv-search`. " +
+				"Send those who need them to an agent without that setting."},
+		{ID: "exported-names", Area: programs, When: Before, Impact: Breaking,
+			Text: "If the names of some keys are not UTF-8, `kv export` now leaves those keys out and exits with 2. Rename them, or back them up with `snapshot save`."},
 		{ID: "false-parameters", Area: programs, When: Before, Impact: Breaking,
 			Text: "If a program relies on `?stale=false` or another false parameter to turn that option on, remove the value."},
 		{ID: "missing-keys", Area: programs, When: Before, Impact: Breaking,
 			Text: "If a `?filter` must also return rows that lack the key to which it applies `matches`, add `or \"KEY\" not in MAP`."},
 		{ID: "utf-8", Area: programs, When: Before, Impact: Breaking,
-			Text: "If a program sends transactions, config entries, intentions or policies in a legacy encoding, make it send UTF-8."},
+			Text: "If transactions, config entries, intentions, auth methods, policies or files for `kv import` are in a legacy encoding, " +
+				"they are now refused. Convert them to UTF-8."},
 		{ID: "other-datacenter", Area: programs, When: Before, Impact: Breaking,
 			Text: "If a script passes another `-datacenter` to a command that acts on one agent, such as `members` or `leave`, use `-http-addr` instead."},
 		{ID: "maint-arguments", Area: programs, When: Before, Impact: Breaking,
 			Text: "If a script drains a node with `maint` and an empty `-service` or a stray word, remove that argument."},
 		{ID: "stray-words", Area: programs, When: Before, Impact: Breaking,
-			Text: "If a script writes `-FLAG false`, or names a server without `-id` in `operator raft transfer-leader`, write `-FLAG=false` or `-id=ID`."},
+			Text: "If a script writes `-FLAG false` in a command that makes a change, or names a server without `-id` in `operator raft transfer-leader`, " +
+				"the command now refuses it. Write `-FLAG=false` or `-id=ID`. For `join` and `reload`, put all flags before the arguments."},
 		{ID: "http-ssl", Area: programs, When: Before, Impact: Breaking,
-			Text: "If `CONSUL_HTTP_SSL` has a value such as `yes` although the port is plain HTTP, unset it."},
+			Text: "If `CONSUL_HTTP_SSL` has a value such as `yes` although the port is plain HTTP, commands now fail. Unset it."},
 		{ID: "lock-process-group", Area: programs, When: Before, Impact: Breaking,
 			Text: "If a job of `lock` or `watch -singleton` starts a daemon that must outlive it, start that daemon with `setsid`."},
 		{ID: "log-messages", Area: programs, When: Before, onlyUpgrade: true,
-			Text: "If you alert on the text of a log line that has `problem=CODE`, match that attribute instead. Most of these messages have changed."},
+			Text: "If you alert on the text of a log line that has `problem=CODE`, match that attribute instead. Most of these messages have changed. " +
+				"`ca_failed` and failed anti-entropy rounds are now logged as WARN instead of ERROR."},
 	}
 }

@@ -60,7 +60,8 @@ func agentCases() map[string][]noteCase {
 			applies(onClient(loopback).with(files(`bind_addr = "0.0.0.0"`)), "fd00::1"), manual(onClient(loopback)), clean(onClient(public)),
 			clean(onClient(loopback).with(files(`bind_addr = "0.0.0.0" advertise_addr = "127.0.0.1"`))),
 		},
-		"refused-files": {manual(nil), clean(files(""))},
+		"utf-16":             {manual(nil), clean(files(""))},
+		"backup-destination": {manual(nil), clean(files(""))},
 		"line-ends": {
 			applies(files("# ACLs\racl { enabled = true }\n"), "agent.hcl"), manual(nil),
 			clean(files("# ACLs\r\nacl { enabled = true }\r\n")), clean(files("# one\r# two\r\nacl { enabled = true }")),
@@ -244,6 +245,7 @@ func meshCases() map[string][]noteCase {
 		},
 		"invalid-intentions": {applies(path("("), `the intentions of "api"`), clean(path("/a.*"))},
 		"escaped-paths":      withProxies, "ipv6-redirect": withProxies, "envoy-metrics": withProxies, "restart-envoy": withProxies,
+		"bootstrap-file": withProxies, "peer-chain": withProxies,
 	}
 }
 
