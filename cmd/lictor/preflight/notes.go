@@ -22,6 +22,11 @@ func Notes() []Note {
 	return slices.Concat(startNotes(), aclNotes(), healthNotes(), meshNotes(), programNotes())
 }
 
+// MigrationNotes lists the notes that are also differences from Consul.
+func MigrationNotes() []Note {
+	return slices.DeleteFunc(Notes(), func(n Note) bool { return n.onlyUpgrade })
+}
+
 func startNotes() []Note {
 	return []Note{
 		{ID: "acl-enabled", Area: agents, When: Before, Impact: Blocking,

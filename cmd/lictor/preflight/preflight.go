@@ -76,21 +76,15 @@ type Result struct {
 func (r Result) Blocks() bool { return r.Verdict == Applies && r.Impact == Blocking }
 
 // CheckUpgrade judges the notes for an upgrade from the previous release.
-func (k *Cluster) CheckUpgrade() []Result {
-	var results []Result
-	for _, n := range Notes() {
-		results = append(results, k.judge(n))
-	}
-	return results
-}
+func (k *Cluster) CheckUpgrade() []Result { return k.judgeAll(Notes()) }
 
 // CheckMigration judges the notes that are also differences from Consul.
-func (k *Cluster) CheckMigration() []Result {
+func (k *Cluster) CheckMigration() []Result { return k.judgeAll(MigrationNotes()) }
+
+func (k *Cluster) judgeAll(notes []Note) []Result {
 	var results []Result
-	for _, n := range Notes() {
-		if !n.onlyUpgrade {
-			results = append(results, k.judge(n))
-		}
+	for _, n := range notes {
+		results = append(results, k.judge(n))
 	}
 	return results
 }

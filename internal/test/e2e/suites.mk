@@ -53,7 +53,7 @@ e2e-loadbalancer: build ## register services through HAProxy while agents are ki
 	$(E2E) -exec 'unshare --map-root-user --net' ./internal/test/e2e/loadbalancer
 e2e-mesh: build $(PREVIOUS) ## send real traffic through built-in proxies; takes RUN=REGEXP and SEED=N; needs Linux, iproute2, iptables, h2load, nginx, grpcurl, traefik and Debian's python3-websockets
 	$(E2E) -parallel 12 -exec 'unshare --map-root-user --net' ./internal/test/e2e/meshtraffic -seed $(or $(SEED),0)
-e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path
+e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path, and Linux and iproute2 for all tests
 	$(E2E) -timeout 20m ./internal/test/e2e/migration
 e2e-mistakes: build ## stage usual set-up mistakes, and require that the log and troubleshoot name them; RUN=TestQuick selects the gate's part; needs Linux, iproute2, iptables and script
 	$(E2E) -parallel 12 -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/mistakes
@@ -75,7 +75,7 @@ e2e-systemd: dist $(PREVIOUS) ## install, upgrade, reboot and cut the power in a
 	image=$$(.ci/guest-image) && $(E2E) -timeout 40m -exec 'unshare --net' ./internal/test/e2e/systemd -image $$image
 e2e-ui: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or CHROMIUM=/path/to/browser
 	cd $(WEB) && npm test
-e2e-upgrade: build skewable $(PREVIOUS) ## open the data of every release, and upgrade clusters from the previous one and roll back; needs Linux for all tests
+e2e-upgrade: build skewable $(PREVIOUS) ## open the data of every release, and upgrade clusters from the previous one and roll back; needs Linux and iproute2 for all tests
 	$(UPGRADE_TEST)
 e2e-vault: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault and Envoy in PATH, or VAULT=/path and ENVOY=/path
 	$(E2E) -parallel 12 ./internal/test/e2e/vault

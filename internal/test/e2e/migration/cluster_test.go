@@ -34,13 +34,16 @@ type cluster struct {
 	persistTokens       bool   // acl.enable_token_persistence of new agents
 }
 
-func newCluster(t *testing.T) *cluster {
-	c := &cluster{T: t, dir: t.TempDir(), gossipKey: firstGossipKey}
+func findConsul(t *testing.T) string {
 	consul, err := exec.LookPath(cmp.Or(os.Getenv("CONSUL"), "consul"))
 	if err != nil {
 		t.Fatalf("set CONSUL to the absolute path of Consul 1.7.3: %v", err)
 	}
-	c.consul, c.lictor = consul, proccluster.Binary()
+	return consul
+}
+
+func newCluster(t *testing.T) *cluster {
+	c := &cluster{T: t, dir: t.TempDir(), consul: findConsul(t), lictor: proccluster.Binary(), gossipKey: firstGossipKey}
 	c.check(os.WriteFile(c.path("stop"), []byte("#!/bin/sh\nkill \"$(cat \"$1.pid\")\"\n"), 0o700))
 	c.run(c.consul, "tls", "ca", "create")
 	c.run(c.consul, "tls", "cert", "create", "-server")

@@ -92,10 +92,11 @@ func TestInPlace(t *testing.T) {
 
 // cutOverInPlace follows the prompts, as an operator would. It calls start with the words of each prompt to start Lictor, and kills
 // the command if start returns false.
-func cutOverInPlace(c *cluster, servers []*agent, start func(s *agent, prompt []string) bool) error {
+func cutOverInPlace(c *cluster, servers []*agent, start func(s *agent, prompt []string) bool, flags ...string) error {
 	ctx, cancel := context.WithTimeout(c.Context(), 4*proccluster.Timeout)
 	defer cancel()
-	cmd := c.command(c.lictor, "migrate", "cutover", "-in-place", "-from="+httpAddrs(servers)).Cmd(ctx)
+	args := append([]string{"migrate", "cutover", "-in-place", "-from=" + httpAddrs(servers)}, flags...)
+	cmd := c.command(c.lictor, args...).Cmd(ctx)
 	in, err := cmd.StdinPipe()
 	c.check(err)
 	out, err := cmd.StdoutPipe()

@@ -3,7 +3,7 @@
 //
 // The fixture tests open data directories and a snapshot written by a release and compare the state row by row. The rolling
 // upgrade replaces the agents of two datacenters one at a time, with TLS and under writes and blocking queries, and then rolls
-// them back.
+// them back. TestBlockingSteps tries each step on which the upgrade check blocks.
 //
 // LICTOR names the binary under test (default bin/lictor). The Makefile builds the previous release from git history as
 // bin/lictor-COMMIT. No test runs an earlier one.
