@@ -54,7 +54,7 @@ func (d *DNSToken) Fix() string {
 	case d.resolver.Settings.Enrollment.Enabled && !d.resolver.Settings.Enrollment.InPlace:
 		return `replace the token, or return to the one from enrollment: remove acl.tokens.dns, reload, and run lictor acl set-agent-token dns ""`
 	}
-	return "run lictor init tokens, or create a token with -templated-policy=builtin/dns and set it with lictor acl set-agent-token dns"
+	return "create a token with -templated-policy=builtin/dns and set it with lictor acl set-agent-token dns; with a cluster directory, run lictor init tokens"
 }
 
 // report records the result of explain, and requests a renewal if that would replace a deleted token.
