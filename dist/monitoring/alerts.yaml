@@ -69,7 +69,7 @@ groups:
           summary: "A server in {{ $labels.dc }} is unhealthy"
           description: >-
             Run lictor operator autopilot state.
-            See docs/operations/servers.md#replace-a-server or, without enrollment, docs/operations/plain-cluster.md#replace-a-server
+            See docs/operations/servers.md#replace-a-server
       - alert: LictorNoFailureTolerance
         expr: max by (dc) (consul_autopilot_failure_tolerance{job="lictor"}) == 0
         for: 10m
@@ -79,7 +79,7 @@ groups:
           description: >-
             Repair or add a server.
             This alert always fires with fewer than three voters.
-            See docs/operations/servers.md#add-a-server or, without enrollment, docs/operations/plain-cluster.md#add-a-server
+            See docs/operations/servers.md#add-a-server
       - alert: LictorLeaderFlapping
         expr: sum by (dc) (resets(consul_server_isLeader{job="lictor"}[15m])) > 3
         labels: {severity: warning}

@@ -172,7 +172,7 @@ tests:
               summary: A server in bad is unhealthy
               description: >-
                 Run lictor operator autopilot state.
-                See docs/operations/servers.md#replace-a-server or, without enrollment, docs/operations/plain-cluster.md#replace-a-server
+                See docs/operations/servers.md#replace-a-server
   - name: NoFailureTolerance
     interval: 1m
     input_series:
@@ -189,7 +189,7 @@ tests:
               description: >-
                 Repair or add a server.
                 This alert always fires with fewer than three voters.
-                See docs/operations/servers.md#add-a-server or, without enrollment, docs/operations/plain-cluster.md#add-a-server
+                See docs/operations/servers.md#add-a-server
   - name: LeaderFlapping
     interval: 1m
     input_series:

@@ -27,25 +27,34 @@ func TestDirectory(t *testing.T) {
 	s.addHosts(t, "10.0.0.4", "10.0.0.5", "10.0.0.12")
 	l := startLoad(t, s)
 
-	all := readTasks(t, directoryPage).without("Build the cluster", "Adopt enrollment")
-	all.find(t, "Add an agent").after = func(t *testing.T) {
+	hosts := directoryCluster.readTasks(t, "servers.md").without(enrollmentSections...)
+	hosts.find(t, "Add a server").after = func(t *testing.T) {
+		s.admin(t, "lictor init add -client -address=10.0.0.12 && lictor init tokens && install_agent 10.0.0.12 && push")
 		s.checkAgents(t, "10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", clientAddr, "10.0.0.12")
 	}
 	// The server that dies, and the one that leaves, is the leader.
-	all.find(t, "Replace a server").before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
-	all.find(t, "Remove an agent").before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }
-	all.find(t, "Restore a backup").before = func(t *testing.T) {
+	hosts.find(t, "Replace a server").before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
+	hosts.find(t, "Remove a host").before = func(t *testing.T) {
+		s.admin(t, "lictor leave -http-addr=https://10.0.0.12:8501 && ssh 10.0.0.12 sudo systemctl disable --now lictor && lictor init remove 10.0.0.12")
+		s.makeLeader(t, "10.0.0.2")
+	}
+
+	backups := directoryCluster.readTasks(t, "backup.md")
+	backups.find(t, "Restore a backup").before = func(t *testing.T) {
 		s.checkBinary(t, proccluster.Binary())
 		l.checkWrites(t) // a restore discards writes
 	}
-	rebuild := all.find(t, "Rebuild from a snapshot")
+	rebuild := backups.find(t, "Rebuild from a snapshot")
 	rebuild.before = func(*testing.T) { l.stop() }
-	rebuild.after = func(t *testing.T) { s.checkAgents(t, "10.0.0.1", "10.0.0.4", "10.0.0.5", clientAddr) }
+	rebuild.after = func(t *testing.T) {
+		s.hosts[clientAddr].run(t, "systemctl restart lictor")
+		s.await(t, "lictor kv get -http-addr=https://"+clientAddr+":8501 drill/message")
+		s.checkAgents(t, "10.0.0.1", "10.0.0.4", "10.0.0.5", clientAddr)
+	}
 
 	// The cluster starts with the current build, so the upgrade changes no binary.
 	upgrades := readTasks(t, "upgrade.md").without("Roll back")
-	restore := all.index(t, "Restore a backup")
-	slices.Concat(all[:restore], upgrades, readTasks(t, "backup.md").only(t, "Save a snapshot"), all[restore:]).run(t, s, l)
+	slices.Concat(hosts, directoryCluster.readTasks(t, "rotation.md"), upgrades, backups).run(t, s, l)
 	t.Run("Prometheus", func(t *testing.T) { s.checkPrometheus(t, "ok") })
 }
 

@@ -10,18 +10,81 @@ import (
 	"lictor/internal/test/kit/proccluster"
 )
 
-// startPlainSite builds the cluster of plain-cluster.md, and returns the page's remaining tasks.
-func startPlainSite(t *testing.T) (*site, tasks) {
-	s, all := bootSite(t, proccluster.Binary()), readTasks(t, "plain-cluster.md")
-	end := all.index(t, "Check that it works") + 1
-	for _, task := range all[:end] {
-		s.shell.RunPage(t, task.section)
-	}
-	return s, all[end:]
+// startPlainSite builds the cluster of plain-cluster.md.
+func startPlainSite(t *testing.T) *site {
+	s := bootSite(t, proccluster.Binary())
+	s.shell.RunPage(t, readPage(t, "plain-cluster.md"))
+	return s
 }
 
 func TestPlainCluster(t *testing.T) {
 	inParallel(t, func(t *testing.T) { startPlainSite(t) })
+}
+
+// startPlainSiteWithACLs builds that cluster with default deny and a gossip key, each in its own file.
+// As in guides/acl.md, the agents' tokens are only in their data directories.
+func startPlainSiteWithACLs(t *testing.T) *site {
+	s, page := bootSite(t, proccluster.Binary()), readTasks(t, "plain-cluster.md")
+	agents := []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", clientAddr}
+	s.shell.RunPage(t, page.find(t, "Install").section)
+	key := s.admin(t, "lictor keygen")
+	for _, addr := range agents {
+		s.hosts[addr].run(t, `cd /etc/lictor.d
+			echo 'acl { enabled = true, default_policy = "deny", enable_token_persistence = true }' >acl.hcl
+			echo 'encrypt = "`+key+`"' >gossip.hcl
+			echo 'autopilot { server_stabilization_time = "1s" }' >quick.hcl`)
+	}
+	s.hosts[clientAddr].run(t, `echo 'client_addr = "127.0.0.1 `+clientAddr+`"' >/etc/lictor.d/load.hcl`)
+	s.shell.RunPage(t, page.find(t, "Start the servers").section)
+	s.shell.RunPage(t, page.find(t, "Start a client agent").section)
+
+	s.admin(t, "export CONSUL_HTTP_ADDR=10.0.0.1:8500")
+	s.await(t, "curl -fsS $CONSUL_HTTP_ADDR/v1/agent/ready")
+	s.await(t, "management=$(lictor acl bootstrap -format=json | jq -er .SecretID)")
+	s.admin(t, "export CONSUL_HTTP_TOKEN=$management")
+	s.readCredentials(t)
+	for _, addr := range agents {
+		for name, grant := range map[string]string{"agent": "-node-identity=" + hostName(addr) + ":dc1", "dns": "-templated-policy=builtin/dns"} {
+			secret := s.admin(t, "lictor acl token create -format=json "+grant+" | jq -er .SecretID")
+			s.await(t, "lictor acl set-agent-token -http-addr="+addr+":8500 "+name+" "+secret)
+		}
+	}
+	s.checkAgents(t, agents...)
+	return s
+}
+
+// TestPlainClusterWithACLs rotates the gossip key and an application's token, and then runs the tasks of TestPlainTasks.
+func TestPlainClusterWithACLs(t *testing.T) {
+	inParallel(t, func(t *testing.T) {
+		s := startPlainSiteWithACLs(t)
+		l := startLoad(t, s)
+		rotation := plainCluster.readTasks(t, "rotation.md")
+		const listKeys = "curl -fsS -H \"X-Consul-Token: $CONSUL_HTTP_TOKEN\" $CONSUL_HTTP_ADDR/v1/operator/keyring | jq -r '[.[].Keys | keys[]] | unique[]'"
+		oldKey := s.admin(t, listKeys)
+		rotation.find(t, "Gossip key").after = func(t *testing.T) {
+			if keys := strings.Fields(s.admin(t, listKeys)); len(keys) != 1 || keys[0] == oldKey {
+				t.Fatalf("the agents have the keys %q, and had %q", keys, oldKey)
+			}
+			s.replaceApplicationToken(t)
+		}
+		slices.Concat(rotation, plainTasks(t, s, l)).run(t, s, l)
+		for _, addr := range s.agents(t) {
+			if status := s.admin(t, "curl -s -o /dev/null -w '%{http_code}' "+addr+":8500/v1/kv/drill/message"); status != "403" {
+				t.Errorf("%s answers a read without a token with %s", addr, status)
+			}
+		}
+	})
+}
+
+// replaceApplicationToken follows rotation.md.
+func (s *site) replaceApplicationToken(t *testing.T) {
+	const register = "lictor services register -http-addr=" + clientAddr + ":8500 -name=web -token=$(jq -r .SecretID web.json)"
+	old := s.admin(t, "lictor acl token create -service-identity=web -format=json | tee web.json | jq -er .AccessorID")
+	s.await(t, register)
+	s.admin(t, "lictor acl token clone -accessor-id="+old+" -format=json >web.json")
+	s.await(t, register)
+	s.admin(t, "lictor acl token delete -accessor-id="+old)
+	s.await(t, "lictor catalog services | grep -x web")
 }
 
 // startPlainLoad starts a load, for which the client agent must also listen on its host's address.
@@ -31,12 +94,16 @@ func startPlainLoad(t *testing.T, s *site) *load {
 	return startLoad(t, s)
 }
 
-// TestPlainTasks changes the servers of a plain cluster, restores a backup and rebuilds the cluster.
-// The server that leaves, and the one that dies, is the leader.
 func TestPlainTasks(t *testing.T) {
-	s, all := startPlainSite(t)
-	s.addHosts(t, "10.0.0.4", "10.0.0.5")
+	s := startPlainSite(t)
 	l := startPlainLoad(t, s)
+	plainTasks(t, s, l).run(t, s, l)
+}
+
+// plainTasks change the servers of a plain cluster, restore a backup and rebuild the cluster.
+// The server that dies, and the one that leaves, is the leader.
+func plainTasks(t *testing.T, s *site, l *load) tasks {
+	s.addHosts(t, "10.0.0.4", "10.0.0.5")
 	checkServers := func(addrs ...string) func(*testing.T) {
 		return func(t *testing.T) {
 			s.checkVoters(t, addrs...)
@@ -45,35 +112,36 @@ func TestPlainTasks(t *testing.T) {
 	}
 	checkFinalServers := checkServers("10.0.0.1", "10.0.0.4", "10.0.0.5")
 
-	all.find(t, "Add a server").after = checkServers("10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4")
-	remove, replace := all.find(t, "Remove a server"), all.find(t, "Replace a server")
-	remove.before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }
-	remove.after = checkServers("10.0.0.1", "10.0.0.3", "10.0.0.4")
+	hosts := plainCluster.readTasks(t, "servers.md").without(enrollmentSections...)
+	hosts.find(t, "Add a server").after = checkServers("10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4")
+	replace, remove := hosts.find(t, "Replace a server"), hosts.find(t, "Remove a host")
 	replace.before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
-	replace.after = checkFinalServers
+	replace.after = checkServers("10.0.0.1", "10.0.0.2", "10.0.0.4", "10.0.0.5")
+	remove.before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }
+	remove.after = checkFinalServers
 
 	var saved []string // a restore discards later writes
-	backup := readTasks(t, "backup.md").only(t, "Save a snapshot", "Restore a backup")
-	backup[0].before = func(t *testing.T) {
+	backups := plainCluster.readTasks(t, "backup.md")
+	backups.find(t, "Scheduled backups").after = s.checkScheduledBackup
+	backups.find(t, "Save a snapshot").before = func(t *testing.T) {
 		if saved = l.acknowledged(); len(saved) == 0 {
 			t.Fatal("no write was acknowledged")
 		}
 	}
-	backup[1].before = l.checkWrites
-	backup[1].after = func(t *testing.T) {
+	restore, rebuild := backups.find(t, "Restore a backup"), backups.find(t, "Rebuild from a snapshot")
+	restore.before = l.checkWrites
+	restore.after = func(t *testing.T) {
 		checkFinalServers(t)
 		l.checkKeys(t, saved)
 	}
-	all.find(t, "Back up and restore").after = s.checkScheduledBackup
-	rebuild := all.index(t, "Rebuild from a snapshot")
-	all[rebuild].before = func(*testing.T) { l.stop() }
-	all[rebuild].after = backup[1].after
-	slices.Concat(all[:rebuild], backup, all[rebuild:]).run(t, s, l)
+	rebuild.before = func(*testing.T) { l.stop() }
+	rebuild.after = restore.after
+	return slices.Concat(hosts, backups)
 }
 
 // TestPlainUpgrade rolls a plain cluster back to the previous release, and upgrades it again.
 func TestPlainUpgrade(t *testing.T) {
-	s, _ := startPlainSite(t)
+	s := startPlainSite(t)
 	l := startPlainLoad(t, s)
 	slices.Concat(readTasks(t, "upgrade.md").only(t, "Prepare"), s.rollbackTasks(t)).run(t, s, l)
 	s.checkBinary(t, proccluster.Binary())

@@ -56,6 +56,10 @@ const (
 // hostTasks runs servers.md. The server that dies, and the one that leaves, is the leader.
 func hostTasks(t *testing.T, s *site) tasks {
 	all := readTasks(t, "servers.md")
+	all.find(t, "Host names").before = func(t *testing.T) {
+		s.install(t, namedClient)
+		s.install(t, imageClient)
+	}
 	all.find(t, "Replace a server").before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
 	remove := all.find(t, "Remove a host")
 	remove.before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }

@@ -25,7 +25,7 @@ func TestProgramsOnIncompleteClient(t *testing.T) {
 // startSiteWithoutClientACLs builds the plain cluster, and enables ACLs on its servers only. The client agent gets the HTTPS port
 // that the programs' documented settings expect. It also returns a server's API, with the management token.
 func startSiteWithoutClientACLs(t *testing.T) (*site, *proccluster.API) {
-	s, _ := startPlainSite(t)
+	s := startPlainSite(t)
 	s.token = "5f6b3f0e-8d0c-4a57-9c55-1f0f4f1d2a31"
 	for _, addr := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"} {
 		s.hosts[addr].run(t, fmt.Sprintf(`cat >/etc/lictor.d/acl.hcl <<END

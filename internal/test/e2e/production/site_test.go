@@ -92,12 +92,14 @@ func (s *site) readCredentials(t *testing.T) {
 	s.token, s.caFile = s.admin(t, `echo "$CONSUL_HTTP_TOKEN"`), s.admin(t, `echo "$CONSUL_CACERT"`)
 }
 
-// readPage parses a page in docs/operations.
-func readPage(t *testing.T, name string) *manual.Page {
+// readPage parses a page in docs/operations, for a cluster with enrollment.
+func readPage(t *testing.T, name string) *manual.Page { return enrolledCluster.readPage(t, name) }
+
+func (k clusterKind) readPage(t *testing.T, name string) *manual.Page {
 	name = "docs/operations/" + name
 	text, err := os.ReadFile(filepath.Join(repo, name))
 	proccluster.Must(t, err)
-	page, err := manual.Parse(name, string(text))
+	page, err := manual.Parse(name, k.filter(string(text)))
 	proccluster.Must(t, err)
 	return page
 }
@@ -135,7 +137,7 @@ func (s *site) api(t *testing.T, addr string) *proccluster.API {
 
 func (s *site) openAPI(addr string) (*proccluster.API, error) {
 	if s.caFile == "" {
-		return proccluster.NewAPI("http://"+addr+":8500", nil), nil
+		return proccluster.NewAPI("http://"+addr+":8500", nil).WithToken(s.token), nil
 	}
 	return newAPI(addr, s.caFile, s.token)
 }

@@ -19,10 +19,12 @@ type task struct {
 
 type tasks []task
 
-// readTasks returns every section of a page that has commands.
-func readTasks(t *testing.T, page string) tasks {
+// readTasks returns every section of a page that has commands for a cluster with enrollment.
+func readTasks(t *testing.T, page string) tasks { return enrolledCluster.readTasks(t, page) }
+
+func (k clusterKind) readTasks(t *testing.T, page string) tasks {
 	var all tasks
-	for _, section := range readPage(t, page).Sections() {
+	for _, section := range k.readPage(t, page).Sections() {
 		if len(section.Commands()) > 0 {
 			all = append(all, task{name: page + "/" + section.Heading, section: section, inPlace: page == "upgrade.md"})
 		}
