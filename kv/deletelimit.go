@@ -20,7 +20,7 @@ const (
 	// and after five seconds they count as stalled.
 	MaxDeleteSize = 1_000_000
 	// historyWeight is the size of a key with KV history, whose deletion stores two revisions.
-	historyWeight = 4
+	historyWeight = 5
 	// revisionWeight is the size of a revision that a command removes.
 	revisionWeight = 2
 )

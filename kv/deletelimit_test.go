@@ -33,7 +33,7 @@ func logWithFolders(t *testing.T, folders map[string]int, history ...string) *st
 }
 
 func TestSizeOfRecursiveDeletes(t *testing.T) {
-	folders := map[string]int{"plain/a/": 100, "plain/b/": 1, "old/a/": 25, "old/b/": 1, "mixed/old/inner/": 20, "mixed/plain/": 20, "mixed2/": 1}
+	folders := map[string]int{"plain/a/": 100, "plain/b/": 1, "old/a/": 20, "old/b/": 1, "mixed/old/inner/": 16, "mixed/plain/": 20, "mixed2/": 1}
 	limiter := kv.NewDeleteLimiter(logWithFolders(t, folders, "old/", "mixed/old/", "mixed/old/inner/").DB(), 100)
 	for prefixes, refusal := range map[string]string{
 		"missing/":                     "",
@@ -42,9 +42,9 @@ func TestSizeOfRecursiveDeletes(t *testing.T) {
 		"plain/a/ plain/b/":            "Cannot delete 101 keys at once",
 		"plain/a/1 plain/a/ plain/a/":  "",
 		"old/a/":                       "",
-		"old/":                         "Cannot delete 26 keys at once: the limit is 100, but 26 keys with KV history count as 4 each",
+		"old/":                         "Cannot delete 21 keys at once: the limit is 100, but 21 keys with KV history count as 5 each",
 		"mixed/":                       "",
-		"mixed":                        "Cannot delete 41 keys at once: the limit is 100, but 20 keys with",
+		"mixed":                        "Cannot delete 37 keys at once: the limit is 100, but 16 keys with",
 		"mixed/old/inner/ mixed/plain": "",
 	} {
 		done, err := limiter.AdmitTrees(t.Context(), acl.AllowAll(), strings.Fields(prefixes)...)

@@ -74,3 +74,28 @@ func TestOnlyLargeCommandsConserveMemory(t *testing.T) {
 		})
 	}
 }
+
+func TestHeapGrowsFasterOnlyDuringLargeGrowingCommands(t *testing.T) {
+	db, err := Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	tx := db.Write(1)
+	c, l := tx.edit.conserver, new(leaf)
+	for i := 1; i <= growingCommand+1; i++ {
+		tx.Grows() // as for each recorded revision
+		tx.edit.replaceLeaf(l)
+		if got, want := c.endGrowth != nil, i >= growingCommand; got != want {
+			t.Fatalf("after %d leaves, faster growth is %v", i, got)
+		}
+	}
+	ended, end := false, c.endGrowth
+	c.endGrowth = func() {
+		ended = true
+		end()
+	}
+	tx.Commit()
+	if !ended {
+		t.Error("faster growth outlasts the transaction")
+	}
+}

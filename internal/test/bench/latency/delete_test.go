@@ -3,9 +3,12 @@
 package latency
 
 import (
+	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
+	"syscall"
 	"testing"
 	"time"
 
@@ -13,7 +16,7 @@ import (
 )
 
 // mostKeys is the largest delete under KV history that servers accept.
-const mostKeys = 250_000
+const mostKeys = 200_000
 
 // BenchmarkDelete times a recursive delete of keys that have KV history, and its rollback.
 func BenchmarkDelete(b *testing.B) {
@@ -34,6 +37,8 @@ func BenchmarkDelete(b *testing.B) {
 					before := leader.Usage().CPU
 					stop := writeMeanwhile(b, follower)
 					defer stop()
+					release := lockMeanwhile(b, a)
+					defer release()
 					benchCommand(b, a, args...)
 					b.ReportMetric((leader.Usage().CPU - before).Seconds(), "leader-cpu-s")
 					if !leader.IsLeader() {
@@ -83,5 +88,28 @@ func writeMeanwhile(b *testing.B, a *proccluster.Agent) (stop func()) {
 	return func() {
 		close(stopped)
 		b.ReportMetric((<-result).Seconds(), "slowest-write-s")
+	}
+}
+
+// lockMeanwhile runs a job under "lictor lock" until release, which fails if the job has ended.
+func lockMeanwhile(b *testing.B, a *proccluster.Agent) (release func()) {
+	cmd := a.CLI("lock", "job", "echo held && exec sleep 3600").Cmd(b.Context())
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	stdout, err := cmd.StdoutPipe()
+	proccluster.Must(b, err)
+	proccluster.Must(b, cmd.Start())
+	_, err = bufio.NewReader(stdout).ReadString('\n')
+	proccluster.Must(b, err)
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
+	return func() {
+		select {
+		case err := <-ended:
+			b.Errorf("the lock was lost: %v\n%s", err, &stderr)
+		case <-time.After(2 * time.Second): // a lost lock ends its job sooner
+			proccluster.Must(b, cmd.Process.Signal(syscall.SIGTERM))
+			<-ended
+		}
 	}
 }

@@ -35,7 +35,7 @@ func BenchmarkMemoryOfTransaction(b *testing.B) {
 }
 
 func BenchmarkMemoryWithHistory(b *testing.B) {
-	s := startWithKeys(b, 250_000) // the most that one request may delete
+	s := startWithKeys(b, 200_000) // the most that one request may delete
 	s.mustRequest(b, "PUT", "/v1/kv-history/settings/app/", "{}")
 	s.measureDelete(b, func() { s.mustRequest(b, "DELETE", "/v1/kv/app/?recurse", "") })
 	use := s.measure(b, func() { s.mustRequest(b, "DELETE", "/v1/kv-history/revisions/app/?recurse", "") })
