@@ -158,3 +158,16 @@ func TestUnhealthyServerWithoutNameHasItsRaftID(t *testing.T) {
 		}
 	}
 }
+
+func TestDisagreementOnACLsSaysThatDataIsOpen(t *testing.T) {
+	for setting, want := range map[string]bool{"acl.enabled": true, "acl.default_policy": true, "domain": false} {
+		got, failed := runDiagnosis(t, (*diagnosis).leader, map[string]string{
+			"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+			"/v1/operator/autopilot/health": `{"Healthy": true, "FailureTolerance": 1}`,
+			"/v1/operator/autopilot/state":  `{"DifferingSettings": [{"Setting": "` + setting + `", "Values": {"s1": "a", "s2": "b"}}]}`,
+		})
+		if !failed || strings.Contains(got, "without a token") != want {
+			t.Errorf("%s:\n%s", setting, got)
+		}
+	}
+}

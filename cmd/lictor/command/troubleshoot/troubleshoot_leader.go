@@ -315,7 +315,15 @@ func (d *diagnosis) autopilotState(ctx context.Context) {
 			"Correct the cause before issued certificates expire, in Vault or with lictor connect ca set-config. Each server checks again within a minute."})
 	}
 	for _, difference := range state.DifferingSettings {
-		d.report(finding{fmt.Sprintf("servers disagree on %s: %s", difference.Setting, difference),
-			"Use the same value on all servers. Until then, behavior depends on which server leads or receives a request."})
+		d.report(finding{fmt.Sprintf("servers disagree on %s: %s", difference.Setting, difference), disagreementAdvice(difference.Setting)})
 	}
+}
+
+// disagreementAdvice says what is at stake while the servers disagree on a setting.
+func disagreementAdvice(setting string) string {
+	const remedy = "Use the same value on all servers. "
+	if setting == "acl.enabled" || setting == "acl.default_policy" {
+		return remedy + `A server with acl.enabled = false or acl.default_policy = "allow" serves the cluster's data without a token.`
+	}
+	return remedy + "Until then, behavior depends on which server leads or receives a request."
 }
