@@ -68,7 +68,7 @@ func (c *ConnLimiter) acquire(conn net.Conn) *connection {
 	tracked := &connection{limiter: c, host: hostOf(conn), descriptor: descriptorOf(conn), started: make(chan struct{})}
 	host, limit := tracked.host, int(c.max.Load())
 	if !c.add(conn, tracked, limit) {
-		c.problems.Refuse(problem.ConnectionLimit, host, fmt.Errorf("limits.http_max_conns_per_client is %d", limit))
+		c.problems.Refuse(problem.ConnectionLimit, host, fmt.Errorf("limits.http_max_conns_per_client is %d: %s", limit, tooManyAdvice))
 		return nil
 	}
 	if tracked.oneRequest && c.warnings.Allow(host) {
