@@ -13,10 +13,13 @@ import (
 // The log and check-security explain why DNS finds no service, but only clients that ask for warnings get one.
 func TestMissingDNSTokenIsExplained(t *testing.T) {
 	s := newACLAgent(t)
-	for _, c := range []struct{ secret, want string }{
-		{"", "DNS has no token"},
-		{unknownID, "the token for DNS queries does not exist"},
-		{management, ""},
+	for _, c := range []struct {
+		secret, want string
+		lines        int // one for each cause so far
+	}{
+		{"", "DNS has no token", 1},
+		{unknownID, "the token for DNS queries does not exist", 2},
+		{management, "", 2},
 	} {
 		s.must("PUT", "/v1/agent/token/dns", `{"Token": "`+c.secret+`"}`)
 		s.dig("consul.service.consul.", dns.TypeA)
@@ -35,8 +38,8 @@ func TestMissingDNSTokenIsExplained(t *testing.T) {
 		if report := s.must("GET", "/v1/agent/security", ""); strings.Contains(report, "acl.tokens.dns") {
 			t.Errorf("a warning that was not requested: %s", report)
 		}
-		if log := s.log.String(); strings.Count(log, "DNS has no valid ACL token") != 1 || !strings.Contains(log, "DNS has no token") {
-			t.Errorf("with the token %q, the log does not have only the first failure:\n%s", c.secret, log)
+		if log := s.log.String(); strings.Count(log, "DNS has no valid ACL token") != c.lines || !strings.Contains(log, c.want) {
+			t.Errorf("with the token %q, the log does not name each cause once:\n%s", c.secret, log)
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 // sharedParameters are the functions that read the parameters of docs/reference/api.md. Package internal/test/integration/apidoc checks the
 // features that stand for them. The values of rowParameters count only where a handler uses them.
 var sharedParameters = map[string]bool{
-	"readOptions": true, "rpcHeader": true, "requestToken": true, "wantsPretty": true, "wantsCached": true, "writeResult": true,
+	"readOptions": true, "rpcHeader": true, "requestToken": true, "clientToken": true, "wantsPretty": true, "wantsCached": true, "writeResult": true,
 	"Server.registryRequest": true, "Server.rowParameters": true, "Server.fail": true, "isBlocking": true,
 }
 

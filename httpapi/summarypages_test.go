@@ -82,7 +82,7 @@ func TestPagesRefuseBadParameters(t *testing.T) {
 		"nodes/page?offset=-1":                          `Invalid offset "-1": use 0 or more`,
 		"nodes/page?sort=age&index=1000":                `invalid sort "age": use address, health, node, service-checks`,
 		"nodes/page?search=" + strings.Repeat("x", 513): "search is too long: use at most 512 bytes",
-		"services/page?status=up&index=1000":            `invalid status "up": use critical, warning, maintenance, passing, empty`,
+		"services/page?status=up&index=1000":            `invalid status "up": use critical, warning, maintenance, sidecar-drained, passing, empty`,
 		"services/page?kind=x":                          `invalid kind "x": use service, in-mesh`,
 		"service/":                                      "Missing service name",
 		"service/web?list=x":                            `invalid list "x": use instances, proxies, tags or upstreams`,
