@@ -30,9 +30,21 @@ export async function holdForQuery<T>(signal: AbortSignal, run: (signal: AbortSi
 }
 
 // Without a leader, the agent holds many reads for seconds. Two connections stay free for the requests that report the outage.
-const maxReads = 3;
+// Once the page shows it, the limit would only keep cards waiting for their error.
+const usualReads = 3;
+let maxReads = usualReads;
 let reads = 0;
 const waiting = new Set<() => void>();
+
+function wakeWaiting() {
+  for (const wake of [...waiting]) wake();
+}
+
+/** Notes whether the page shows the banner of an outage. */
+export function setOutageShown(shown: boolean) {
+  maxReads = shown ? Infinity : usualReads;
+  wakeWaiting();
+}
 
 function awaitTurn(signal: AbortSignal) {
   return new Promise<void>((resolve) => {
@@ -54,7 +66,7 @@ export async function inTurn<T>(signal: AbortSignal, run: () => Promise<T>) {
     return await run();
   } finally {
     reads--;
-    for (const wake of [...waiting]) wake();
+    wakeWaiting();
   }
 }
 

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
+import { setOutageShown } from '../api/connection';
 import { leaderless } from '../api/outage';
 import { useQuery, type Query } from '../api/useQuery';
 import { formatTime } from '../components/format';
@@ -39,6 +40,8 @@ export function ClusterStatus({ datacenters, problemsLink, children }: Props) {
     leaderless.value = noLeader;
     return () => void (leaderless.value = false);
   }, [noLeader]);
+  const outageShown = outage !== undefined;
+  useLayoutEffect(() => setOutageShown(outageShown), [outageShown]);
   const problemsNotice = problemsLink && <p class="notice critical problems">{problemsLink}</p>;
   if (unknown) {
     return (
