@@ -65,17 +65,19 @@ bench: $(SUITE:%=bench-%) ## run the benchmark SUITE=NAME, or list the benchmark
 # These tests change a follower's address, which triggers a data race inside hashicorp/raft (docs/internals/raft.md). `make test-all` runs them.
 RAFT_ADDRESS_TESTS := ServersRestartAtNewAddresses|AllAddressesChange|MovedServerCompletesQuorum|CloneGivesNoSecondLeader|CloneReplacesOriginal|WholeClusterIsCopiedToNewHosts
 RACE_FLAGS = -vet=off $(PACKAGES_AT_ONCE) -timeout 60m -skip '^Test($(RAFT_ADDRESS_TESTS))$$'
-race: ## run quick tests, raftstore and agent with the race detector
-	GO='$(GO)' .ci/race "$(QUICK_PACKAGES)" $(RACE_FLAGS) -short
-	GO='$(GO)' .ci/race './raftstore ./agent' $(RACE_FLAGS)
+race: race-quick race-agent ## run quick tests, raftstore and agent with the race detector
+race-quick:
+	GO='$(GO)' .ci/race "$$($(GO) list $(QUICK_PACKAGES) | grep -vx -e lictor/raftstore -e lictor/agent | xargs)" $(RACE_FLAGS) -short
 	export CGO_ENABLED=1 && $(K8S_TEST) -race -short ./...
+race-agent:
+	GO='$(GO)' .ci/race './raftstore ./agent' $(RACE_FLAGS)
 race-all: race-units race-integration race-cluster
 race-units: build
 	GO='$(GO)' .ci/race "./raftstore $(UNIT_PACKAGES)" $(RACE_FLAGS)
 	export CGO_ENABLED=1 && $(K8S_TEST) -race -count=1 ./...
 race-integration: build
 	GO='$(GO)' .ci/race "$$($(GO) list ./internal/test/integration/... | grep -v '/testcluster$$' | xargs)" $(RACE_FLAGS)
-# SHARD=1/4 runs the first of every four tests.
+# SHARD=1/4 runs the first quarter of the tests, here and in the suite ui.
 SHARD := 1/1
 race-cluster: build
 	tests=$$(CGO_ENABLED=1 $(GO_TEST) -race -list . ./internal/test/integration/testcluster | .ci/shard $(SHARD)) && \

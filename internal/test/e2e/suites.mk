@@ -74,7 +74,7 @@ e2e-systemd: PLATFORMS = linux/amd64
 e2e-systemd: dist $(PREVIOUS) ## install, upgrade, reboot and cut the power in a QEMU guest with systemd; needs root on Debian amd64, iproute2 and TUN devices
 	image=$$(.ci/guest-image) && $(E2E) -timeout 40m -exec 'unshare --net' ./internal/test/e2e/systemd -image $$image
 e2e-ui: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or CHROMIUM=/path/to/browser
-	cd $(WEB) && npm test
+	cd $(WEB) && npm test -- --shard=$(SHARD) --output=test-results/$(subst /,-of-,$(SHARD))
 e2e-upgrade: build skewable $(PREVIOUS) ## open the data of every release, and upgrade clusters from the previous one and roll back; needs Linux and iproute2 for all tests
 	$(UPGRADE_TEST)
 e2e-vault: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault and Envoy in PATH, or VAULT=/path and ENVOY=/path
