@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/spelling"
 )
 
 // A schema lists the keys of one struct type, including those of inlined structs.
@@ -82,7 +83,7 @@ func (s *schema) hint(name string) string {
 		distance = 2
 	}
 	for _, k := range s.keys {
-		if n := editDistance(foldKey(name), foldKey(k.name)); n < distance {
+		if n := spelling.Distance(foldKey(name), foldKey(k.name)); n < distance {
 			best, distance = k.name, n
 		}
 	}
@@ -117,27 +118,6 @@ func (s *schema) containing(word string) []string {
 		}
 	}
 	return names
-}
-
-// editDistance returns the Levenshtein distance between a and b.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(cost, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }
 
 // walk calls f for each leaf key of a struct, in field order.

@@ -13,6 +13,7 @@ import (
 	"lictor/catalog/clusterreg"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
+	"lictor/internal/foundation/spelling"
 )
 
 func checkTitle(s apiclient.Check) string {
@@ -143,32 +144,12 @@ func advice(c apiclient.Check) string {
 func similar(name string, candidates map[string]bool) string {
 	var near []string
 	for k := range candidates {
-		if distance(strings.ToLower(k), strings.ToLower(name)) <= 1+len(name)/4 {
+		if spelling.Distance(strings.ToLower(k), strings.ToLower(name)) <= 1+len(name)/4 {
 			near = append(near, k)
 		}
 	}
 	slices.Sort(near)
 	return cli.Printable(strings.Join(near[:min(len(near), 5)], ", "))
-}
-
-// distance returns the Levenshtein distance between a and b.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		last := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := last
-			if a[i] != b[j] {
-				cost = 1 + min(last, row[j], row[j+1])
-			}
-			last, row[j+1] = row[j+1], cost
-		}
-	}
-	return row[len(b)]
 }
 
 // NewCheck implements "lictor troubleshoot check".
