@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 
 	"lictor/catalog"
 )
@@ -120,6 +121,16 @@ func (c *Checks) definedChecks() (all []definedCheck) {
 		all = append(all, definedCheck{d, d.Identity(), d.ServiceID, fmt.Sprintf("checks[%d]", i)})
 	}
 	return all
+}
+
+// rejectReservedCheckID rejects the ID of the check that the leader maintains for each node, because the two would replace each other.
+// The catalog ignores the case of IDs.
+func (c *Checks) rejectReservedCheckID(r *report) {
+	for _, d := range c.definedChecks() {
+		if strings.EqualFold(d.id, catalog.SerfHealth) {
+			r.reject(d.key, "the check ID %q belongs to the node's own check: use another ID", d.id)
+		}
+	}
 }
 
 // separateCheckIDs renames each check whose ID a later check of another service or of the node has, so that both run. Call it before

@@ -56,3 +56,19 @@ func TestSharedTTLCheckIDIsNamed(t *testing.T) {
 func TestSlowStartIsNotDeregisteredByDefault(t *testing.T) {
 	checkEqual(t, "check_deregister_interval_min", mustLoad(t, Options{Dev: true}).Config.Internal.DeregisterMin, time.Minute)
 }
+
+// The leader would reset such a check to passing every minute, and removing it would end every session on the node.
+func TestIDOfTheNodesCheckIsRefused(t *testing.T) {
+	for text, key := range map[string]string{
+		`check { id = "serfHealth" ttl = "1s" }`:                                                        "checks[0]",
+		`check { name = "SerfHealth" ttl = "1s" }`:                                                      "checks[0]",
+		`service { name = "a" check { id = "serfHealth" ttl = "1s" } }`:                                 "services[0]",
+		`service { name = "a" connect { sidecar_service { check { id = "serfhealth" ttl = "1s" } } } }`: "sidecar_service",
+	} {
+		_, err := loadText(t, "a.hcl", text+` data_dir = "/x"`)
+		if err == nil || !strings.Contains(err.Error(), key) || !strings.Contains(err.Error(), "use another ID") {
+			t.Errorf("%s: the error is %v", text, err)
+		}
+	}
+	mustLoad(t, Options{Dev: true, Fragments: []string{`check { id = "up" name = "serfHealth" ttl = "1s" } service { name = "serfHealth" check { ttl = "1s" } }`}})
+}

@@ -121,7 +121,7 @@ func healthNotes() []Note {
 		{ID: "checks-beside-services", Area: health, When: Before, Impact: Breaking,
 			Text: "If a file for `services register` has checks outside its `service` block, remove the unwanted ones. The command now registers them."},
 		{ID: "node-check-id", Area: health, When: Before, Impact: Breaking,
-			Text: "If a program registers a check with the ID `serfHealth` at an agent, give that check another ID. The agent now refuses it."},
+			Text: "If a program or file registers a check with the ID `serfHealth`, change that ID. The agent refuses it, or fails to start."},
 		{ID: "deregister-minimum", Area: health, When: Before, onlyUpgrade: true,
 			Text: "If critical instances must be deregistered in less than a minute, set `check_deregister_interval_min = \"1s\"`."},
 	}
