@@ -50,12 +50,14 @@ func (p *AnnouncedPolicy) Observe(e gossip.Event, lan *gossip.Pool) {
 		return
 	}
 	servers := slices.DeleteFunc(lan.Servers(), func(m gossip.Member) bool { return m.Meta.ID == p.self })
-	p.deny.Store(slices.ContainsFunc(servers, func(m gossip.Member) bool { return m.Meta.DefaultDeny && m.Status != gossip.StatusLeft }))
+	p.deny.Store(slices.ContainsFunc(servers, announcesDeny))
 	p.servers.Store(&servers) // second, so that nobody finds the server without its policy
 	if len(servers) > 0 {
 		p.endWait()
 	}
 }
+
+func announcesDeny(m gossip.Member) bool { return m.Meta.DefaultDeny && m.Status != gossip.StatusLeft }
 
 // knows reports whether gossip has the server with a node ID.
 func (p *AnnouncedPolicy) knows(id string) bool {

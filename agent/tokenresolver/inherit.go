@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"lictor/agent/server"
+	"lictor/gossip"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
@@ -32,10 +33,21 @@ func (s *inheritingServer) denies() bool {
 	if !s.announced.Denies() {
 		return false
 	}
-	if s.secondary || slices.ContainsFunc(*s.announced.servers.Load(), server.CanBootstrapACLs) {
+	if slices.ContainsFunc(*s.announced.servers.Load(), s.deniesWithoutTokens) {
 		return true
 	}
 	return s.node.Decide(raftstore.UseToken) != raftstore.Serve || aclstore.HasTokens(s.node.DB().ReadUnwatched())
+}
+
+// deniesWithoutTokens reports whether the policy of m applies before this datacenter has a token. Gossip alone does not prove that
+// m is one of its servers, because the leader may be unable to reach it.
+func (s *inheritingServer) deniesWithoutTokens(m gossip.Member) bool {
+	applies := server.CanBootstrapACLs(m) || (s.secondary && announcesDeny(m))
+	if !applies {
+		return false
+	}
+	peers, _, _ := s.node.Servers() // empty after an error
+	return slices.ContainsFunc(peers, func(peer raftstore.Server) bool { return peer.ID == m.Meta.ID })
 }
 
 // undecided reports whether the server has tokens, but has seen too few servers since its start to know that none denies by default.

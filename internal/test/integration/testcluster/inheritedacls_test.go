@@ -168,6 +168,31 @@ func TestClusterWithoutTokensIsNotLockedOut(t *testing.T) {
 	})
 }
 
+// A server that is only in gossip never leads either, and nobody would have the token to remove it.
+func TestServerOutsideRaftDoesNotLockOutAClusterWithoutTokens(t *testing.T) {
+	t.Parallel()
+	Federate(t, 2, 1, 0, `primary_datacenter = "dc1"`, func(f *Federation) {
+		for _, c := range []*Cluster{f.DC(1), f.DC(2)} {
+			leader := c.Leader()
+			client := c.Add(leader.Name+"-client", false)
+			stray := c.newNode(leader.Name+"-stray", true, closedConfig)
+			c.Net.BlockIncoming(stray.Addr, 8300)
+			stray.Start()
+			c.Sleep(time.Minute)
+			if peers := leader.Get("/v1/status/peers"); strings.Contains(peers, stray.Addr+":") {
+				t.Fatalf("the server has joined Raft: %s", peers)
+			}
+			leader.Put("key", "value")
+			if r := client.Request("PUT", "/v1/agent/maintenance?enable=false", ""); !r.OK() {
+				t.Errorf("a request that the client agent guards: %d %s", r.Status, r.Body)
+			}
+			stray.Crash()
+			c.Sleep(time.Minute)
+			leader.Put("key", "value")
+		}
+	})
+}
+
 func TestACLsEndWithTheLastServerThatDenies(t *testing.T) {
 	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
