@@ -138,12 +138,7 @@ func TestEveryPageIsInTheIndex(t *testing.T) {
 	if len(pages[index].links) == 0 {
 		t.Fatalf("%s is missing or has no links", index)
 	}
-	listed := map[string]bool{
-		index: true,
-		// These pages only forward the links of earlier releases.
-		"docs/reference/ca.md":                   true,
-		"docs/reference/cluster-registration.md": true,
-	}
+	listed := map[string]bool{index: true}
 	for _, link := range pages[index].links {
 		target, _ := resolveLink(index, link)
 		listed[target] = true
