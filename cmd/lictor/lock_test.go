@@ -24,6 +24,7 @@ import (
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/foundation/kvlock"
+	"lictor/internal/test/kit/firstwrite"
 	"lictor/internal/test/kit/testport"
 	"lictor/internal/test/kit/tier"
 )
@@ -84,7 +85,7 @@ func eventually(t *testing.T, description string, condition func() bool) {
 // A job is a command that runs in the background.
 type job struct {
 	stdin   *io.PipeWriter
-	stdout  *signalWriter
+	stdout  *firstwrite.Writer
 	stderr  bytes.Buffer
 	signals chan os.Signal
 	code    chan int
@@ -92,7 +93,7 @@ type job struct {
 
 func startJob(addr string, args ...string) *job {
 	in, w := io.Pipe()
-	j := &job{stdin: w, stdout: &signalWriter{seen: make(chan struct{})}, signals: make(chan os.Signal, 4), code: make(chan int, 1)}
+	j := &job{stdin: w, stdout: firstwrite.New(), signals: make(chan os.Signal, 4), code: make(chan int, 1)}
 	env := map[string]string{"CONSUL_HTTP_ADDR": addr}
 	c := &cli.Console{In: in, Out: j.stdout, Err: &j.stderr, Getenv: func(name string) string { return env[name] }, Signals: j.signals}
 	go func() {
@@ -106,7 +107,7 @@ func startJob(addr string, args ...string) *job {
 // wait waits for the command to exit and returns its exit code and output.
 func (j *job) wait() string {
 	code := <-j.code
-	return fmt.Sprintf("%d %s%s", code, j.stdout.text.String(), j.stderr.String())
+	return fmt.Sprintf("%d %s%s", code, j.stdout.Text.String(), j.stderr.String())
 }
 
 // startHolder starts a command that prints "held" once it has the lock, and holds it until its input is closed.
@@ -129,7 +130,7 @@ func TestLockExcludesGoClient(t *testing.T) {
 		return l
 	}
 	ours := startHolder(addr)
-	<-ours.stdout.seen
+	<-ours.stdout.Seen
 	if got, err := theirs().Lock(nil); got != nil || err != nil {
 		t.Fatalf("they got our lock: %v", err)
 	}
@@ -206,7 +207,7 @@ func TestSemaphoreIsSharedWithGoClient(t *testing.T) {
 		return s
 	}
 	ours := startHolder(addr, "-n=2")
-	<-ours.stdout.seen
+	<-ours.stdout.Seen
 	if all, _, err := cl.Session().List(nil); err != nil || len(all) != 1 || len(all[0].NodeChecks) > 0 {
 		t.Errorf("the failure of its agent must not free our slot before our deadline: %v, %v", all, err)
 	}
@@ -255,7 +256,7 @@ func TestContentionWithTheGoClient(t *testing.T) {
 			}
 			ours := func() error {
 				j := startHolder(addr, fmt.Sprint("-n=", limit))
-				<-j.stdout.seen
+				<-j.stdout.Seen
 				work()
 				j.stdin.Close()
 				if got := j.wait(); got != "0 held\n" {
@@ -326,7 +327,7 @@ func expectNoKeysOrSessions(t *testing.T, cl *api.Client) {
 func TestCommandEndsWithItsLock(t *testing.T) {
 	addr, cl := startAgent(t)
 	j := startJob(addr, "lock", "lk", "trap 'echo told; exit 0' TERM; echo held; while :; do :; done")
-	<-j.stdout.seen
+	<-j.stdout.Seen
 	all, _, err := cl.Session().List(nil)
 	if err != nil || len(all) != 1 {
 		t.Fatalf("%v, %v", all, err)
@@ -346,7 +347,7 @@ func TestSignalsReachTheCommand(t *testing.T) {
 	addr, cl := startAgent(t)
 	hung := filepath.Join(t.TempDir(), "hung")
 	j := startJob(addr, "lock", "-child-exit-code", "lk", "trap 'echo hang-up; : >"+hung+"' HUP; trap 'echo told; exit 7' TERM; echo held; while :; do :; done")
-	<-j.stdout.seen
+	<-j.stdout.Seen
 	j.signals <- syscall.SIGHUP
 	eventually(t, "the hang-up is passed on", func() bool { _, err := os.Stat(hung); return err == nil }) // a shell may handle two pending signals in either order
 	j.signals <- os.Interrupt
@@ -357,7 +358,7 @@ func TestSignalsReachTheCommand(t *testing.T) {
 	expectNoKeysOrSessions(t, cl)
 
 	ours := startHolder(addr)
-	<-ours.stdout.seen
+	<-ours.stdout.Seen
 	waiting := startJob(addr, "lock", "lk", "echo never")
 	waiting.signals <- os.Interrupt
 	if got := waiting.wait(); got != "1 Shutdown triggered or timeout during lock acquisition\n" {
@@ -414,7 +415,7 @@ func TestWatchStartsDuringOutage(t *testing.T) {
 	t.Cleanup(server.Close)
 	j := startJob(strings.TrimPrefix(server.URL, "http://"), "watch", "-type=services", "-datacenter=dc2", "echo running; cat >/dev/null; sleep 10")
 	select {
-	case <-j.stdout.seen:
+	case <-j.stdout.Seen:
 		j.signals <- os.Interrupt
 	case code := <-j.code:
 		t.Fatalf("ended with %d: %s", code, j.stderr.String())
@@ -433,7 +434,7 @@ func TestWatchEndsItsHandler(t *testing.T) {
 	agent := newFakeAgent(t)
 	agent.addResponse(`GET /v1/catalog/services 200 {}`)
 	j := startJob(agent.addr, "watch", "-type=services", "-shell=false", "sh", "-c", "trap 'echo told; exit 1' TERM; echo running; while :; do :; done")
-	<-j.stdout.seen
+	<-j.stdout.Seen
 	j.signals <- os.Interrupt
 	if got := j.wait(); got != "0 running\ntold\n" {
 		t.Error(got)
@@ -442,19 +443,4 @@ func TestWatchEndsItsHandler(t *testing.T) {
 	if got := j.wait(); !strings.HasPrefix(got, "1 Error starting handler: fork/exec ./nothing") {
 		t.Error(got)
 	}
-}
-
-// signalWriter is a writer that closes seen on the first write.
-type signalWriter struct {
-	text bytes.Buffer
-	seen chan struct{}
-}
-
-func (c *signalWriter) Write(p []byte) (int, error) {
-	first := c.text.Len() == 0
-	n, err := c.text.Write(p)
-	if first { // Signal after writing, so that the waiter sees the text.
-		close(c.seen)
-	}
-	return n, err
 }

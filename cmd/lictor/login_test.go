@@ -22,16 +22,16 @@ const managementToken = "11111111-1111-4111-8111-111111111111"
 func (j *job) authURL(t *testing.T) string {
 	t.Helper()
 	select {
-	case <-j.stdout.seen:
+	case <-j.stdout.Seen:
 	case code := <-j.code:
 		t.Fatalf("the command exited: %d %s", code, j.stderr.String())
 	}
-	for _, line := range strings.Split(j.stdout.text.String(), "\n") {
+	for _, line := range strings.Split(j.stdout.Text.String(), "\n") {
 		if u, err := url.Parse(strings.TrimSpace(line)); err == nil && u.Host != "" {
 			return u.String()
 		}
 	}
-	t.Fatalf("no address: %s", j.stdout.text.String())
+	t.Fatalf("no address: %s", j.stdout.Text.String())
 	return ""
 }
 
@@ -186,7 +186,7 @@ func TestLoginRejectsInvalidAuthURL(t *testing.T) {
 			if stderr := j.stderr.String(); code != 1 || !strings.Contains(stderr, "invalid authorization URL") {
 				t.Errorf("%s: %d %s", invalid, code, stderr)
 			}
-		case <-j.stdout.seen:
+		case <-j.stdout.Seen:
 			t.Errorf("%s: the user is sent there", invalid)
 			j.signals <- os.Interrupt
 			<-j.code

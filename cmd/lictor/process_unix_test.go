@@ -15,7 +15,7 @@ import (
 func TestUserSignalsReachTheCommand(t *testing.T) {
 	addr, cl := startAgent(t)
 	j := startJob(addr, "lock", "-child-exit-code", "lk", "trap 'echo what it means to me; exit 7' USR1; echo held; while :; do :; done")
-	<-j.stdout.seen
+	<-j.stdout.Seen
 	if err := syscall.Kill(os.Getpid(), syscall.SIGUSR1); err != nil {
 		t.Fatal(err)
 	}

@@ -20,22 +20,8 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
+	"lictor/internal/test/kit/firstwrite"
 )
-
-// notifyWriter is a writer that closes seen on the first write.
-type notifyWriter struct {
-	text bytes.Buffer
-	seen chan struct{}
-}
-
-func (c *notifyWriter) Write(p []byte) (int, error) {
-	first := c.text.Len() == 0
-	n, err := c.text.Write(p)
-	if first { // Signal after writing, so that the waiter sees the text.
-		close(c.seen)
-	}
-	return n, err
-}
 
 // streamingAgent streams a log until the client disconnects, and stubs the other endpoints.
 func streamingAgent(t *testing.T) *httptest.Server {
@@ -72,19 +58,19 @@ func streamingAgent(t *testing.T) *httptest.Server {
 func TestMonitorEndsWithSignal(t *testing.T) {
 	agent := streamingAgent(t)
 	signals := make(chan os.Signal, 1)
-	out := &notifyWriter{seen: make(chan struct{})}
+	out := firstwrite.New()
 	var stderr bytes.Buffer
 	c := &cli.Console{Out: out, Err: &stderr, Getenv: func(string) string { return "" }, Signals: signals}
 	code := make(chan int)
 	go func() {
 		code <- run(t.Context(), c, []string{"monitor", "-http-addr=" + agent.URL, "-log-level=warn", "-log-json"})
 	}()
-	<-out.seen
+	<-out.Seen
 	signals <- os.Interrupt
 	if got := <-code; got != 0 {
 		t.Errorf("exit %d", got)
 	}
-	if got := out.text.String() + stderr.String(); got != "warn true [INFO] hello\n" {
+	if got := out.Text.String() + stderr.String(); got != "warn true [INFO] hello\n" {
 		t.Errorf("printed %q", got)
 	}
 }
@@ -190,12 +176,12 @@ func TestDebugInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, interrupt := context.WithCancel(t.Context())
-	out := &notifyWriter{seen: make(chan struct{})} // the trace is refused, which is printed
+	out := firstwrite.New() // the trace is refused, which is printed
 	b := &bundle{options: debugOptions{capture: []string{"pprof"}, duration: time.Hour, interval: time.Hour, output: at},
 		client: cl, console: &cli.Console{Out: io.Discard, Err: out}}
 	done := make(chan error)
 	go func() { done <- b.record(ctx) }()
-	<-out.seen
+	<-out.Seen
 	interrupt()
 	if err := <-done; err != nil {
 		t.Fatal(err)
