@@ -61,15 +61,35 @@ func (cn *Connection) RequireOwnDatacenter(ctx context.Context) error {
 	return nil
 }
 
-// agentDatacenter returns the agent's datacenter. It needs either agent:read or a server.
+// agentDatacenter returns the agent's datacenter. It needs a server only if the token can read neither the agent, nor a service
+// of it, nor a member.
 func agentDatacenter(ctx context.Context, cl *apiclient.Client) (string, error) {
 	self, err := cl.Self(ctx)
 	if !errors.As(err, new(*apiclient.Status)) {
 		return self.Config.Datacenter, err
+	}
+	if own := listedDatacenter(ctx, cl); own != "" {
+		return own, nil
 	}
 	nearest, listErr := cl.Datacenters(ctx)
 	if listErr != nil || len(nearest) == 0 {
 		return "", err
 	}
 	return nearest[0], nil
+}
+
+// listedDatacenter returns the datacenter of a service or member that the agent lists, or "" if it shows none.
+func listedDatacenter(ctx context.Context, cl *apiclient.Client) string {
+	var services map[string]struct{ Datacenter string }
+	_ = cl.Get(ctx, "/v1/agent/services", nil, &services) // the caller has another source
+	for _, s := range services {
+		if s.Datacenter != "" { // older versions of Consul omit it
+			return s.Datacenter
+		}
+	}
+	members, _ := cl.Members(ctx) // as above
+	if len(members) == 0 {
+		return ""
+	}
+	return members[0].Tags["dc"]
 }
