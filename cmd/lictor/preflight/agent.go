@@ -94,7 +94,10 @@ func storesDisabledScripts(files *config.Loaded) ([]string, error) {
 	for _, check := range defined {
 		ids = slices.DeleteFunc(ids, func(id string) bool { return id == check.Identity() })
 	}
-	return found("stored script checks that may not run", ids), err
+	return slices.Concat(
+		found("stored script checks that may not run", ids),
+		foundIf(len(ids) > 0, "no enable_script_checks in the files (if a flag sets it, pass it in an additional file)"),
+	), err
 }
 
 // storedScriptChecks reads the check files of Lictor or Consul. It skips files that are not checks.
