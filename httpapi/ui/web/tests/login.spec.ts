@@ -88,6 +88,27 @@ test('an edit survives another token, but not a logout', async ({ page, open, ag
   await expect(page.getByLabel('Description')).toHaveValue('');
 });
 
+test('a suspended tab keeps its edit through a new login, but not through a logout', async ({ context, page, open, agent }) => {
+  // A suspended tab can be shown before it gets the messages of the others.
+  await page.addInitScript(() => Object.defineProperty(BroadcastChannel.prototype, 'onmessage', { set: () => undefined }));
+  const show = () => page.evaluate(() => document.dispatchEvent(new Event('visibilitychange')));
+  const description = page.getByLabel('Description');
+  await open('/ui/dc1/intentions/create');
+  await description.fill('unsaved');
+  const other = await context.newPage();
+  await other.goto(`${agent.url}/ui/`);
+  await logIn(other, rootToken);
+  await expect(async () => {
+    await show();
+    expect(await account(page).innerText()).toContain('Not logged in');
+  }).toPass({ timeout: 20_000 });
+  await expect(description).toHaveValue('unsaved');
+
+  await button(other, 'Log out').click();
+  await logIn(other, rootToken);
+  await expect.poll(() => show().then(() => description.inputValue())).toBe('');
+});
+
 test('a logout clears the edits and dialogs of every tab', async ({ context, page, open, agent }) => {
   const { AccessorID } = await agent.api<{ AccessorID: string }>('GET', '/v1/acl/token/self');
   await putKeys(agent, { 'vault/password': 'hunter2' });

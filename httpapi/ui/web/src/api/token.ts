@@ -6,6 +6,7 @@ import { apiBase } from '../app/settings';
 // suspended compares it with its own, and so learns of a logout that it missed.
 
 interface Login {
+  /** SERIES/RANDOM. The logins between two logouts share a series. */
   id: string;
   secret: string;
   /** The datacenter whose auth method created the token, if a login in the UI created it. */
@@ -30,12 +31,18 @@ export const token = signal(readLogin().secret);
 
 export const tokenIssuer = () => readLogin().issuer;
 
-/** Calls `discard` whenever a login ends without a new one, in this tab or another. */
+const randomID = () => crypto.getRandomValues(new Uint32Array(4)).join('-');
+const seriesOf = (id: string) => id.replace(/\/.*/, '');
+
+// The token cannot tell of a logout, because it is also empty while a tab catches up with a new login.
+const series = signal(seriesOf(readLogin().id));
+
+/** Calls `discard` after each logout, in this tab or another. */
 export function onLogout(discard: () => void) {
-  let previous = token.peek();
-  token.subscribe((secret) => {
-    if (previous && !secret) discard();
-    previous = secret;
+  let previous = series.peek();
+  series.subscribe((current) => {
+    if (previous && current !== previous) discard();
+    previous = current;
   });
 }
 
@@ -47,17 +54,24 @@ function store(login: Login) {
   token.value = login.secret;
 }
 
+function adopt(login: Login) {
+  store(login);
+  series.value = seriesOf(login.id);
+}
+
 /** Sets the token in all tabs. An empty secret logs them out. */
 export function setToken(secret: string, issuer = '') {
-  const login = secret ? { id: crypto.getRandomValues(new Uint32Array(4)).join('-'), secret, issuer } : loggedOut;
+  const id = `${seriesOf(currentID()) || randomID()}/${randomID()}`;
+  const login = secret ? { id, secret, issuer } : loggedOut;
   if (secret) localStorage.setItem(keys.id, login.id);
   else localStorage.removeItem(keys.id);
-  store(login);
+  adopt(login);
   channel.postMessage(login);
 }
 
 /** Drops a login that is no longer the current one, and asks the other tabs for that. */
 function catchUp() {
+  series.value = seriesOf(currentID());
   if (readLogin().id === currentID()) return;
   store(loggedOut);
   if (currentID()) channel.postMessage('request');
@@ -70,7 +84,7 @@ export function shareLogin() {
   return new Promise<void>((resolve) => {
     channel.onmessage = ({ data }: MessageEvent<Login | 'request'>) => {
       if (data !== 'request') {
-        store(data);
+        adopt(data);
         resolve();
       } else if (token.peek() && readLogin().id === currentID()) channel.postMessage(readLogin());
     };
