@@ -61,6 +61,11 @@ test('a replica difference is shown', async ({ page, open, agent }) => {
   await page.reload();
   await expect(page.getByRole('alert')).toContainText(`${markup} differs in kvs, nodes. It was told to stop`);
   await audit(page, 'overview-replicas');
+
+  // The server that was told to stop can be the cause of an outage.
+  await page.route('**/v1/status/leader*', (route) => route.fulfill({ contentType: 'application/json', body: '""' }));
+  await expect(page.getByRole('region', { name: 'Leader' })).toContainText('Unavailable');
+  await expect(page.getByRole('alert')).toContainText(['has no leader', 'differs in kvs, nodes']);
 });
 
 test('maintenance is no incident, and every page counts the same', async ({ page, open }) => {

@@ -1,4 +1,5 @@
-import { ifLeader } from '../../api/outage';
+import { useRef } from 'preact/hooks';
+import { ifLeader, leaderless } from '../../api/outage';
 import { useQuery } from '../../api/useQuery';
 import { formatTime } from '../../components/format';
 
@@ -10,7 +11,11 @@ interface Report {
 
 /** Warns if the latest replica verification found a difference. It shows nothing otherwise, also without permission. */
 export function Replicas() {
-  const { data } = useQuery<Report>(ifLeader('/v1/operator/verify'), { poll: 15_000, stopIfDenied: true });
+  const query = useQuery<Report>(ifLeader('/v1/operator/verify'), { poll: 15_000, stopIfDenied: true });
+  // The last report stays during an outage, which a server that was told to stop may have caused.
+  const last = useRef<Report>(undefined);
+  if (!leaderless.value) last.current = query.data;
+  const data = last.current;
   if (data?.Status !== 'different') return null;
   return (
     <div class="notice critical" role="alert">
