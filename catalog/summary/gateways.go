@@ -40,8 +40,14 @@ func (s Service) GatewayServices(tx *state.Tx, az acl.Authorizer, q *GatewayRequ
 	var service *Summary
 	for _, target := range dump.Rows { // a service has one row per listener
 		if name := target.Link.Service.Name; service == nil || !strings.EqualFold(service.Name, name) {
-			service = Of(name, target.Entries, q.InstanceHealth)
+			service = Of(name, target.Entries, false)
 			result.revision.add(target.Entries)
+			if q.InstanceHealth { // unlike the counts of checks, it includes the sidecars
+				sidecars, at := catalog.ProxyEntries(tx, name)
+				sidecars, filtered := Readable(az, sidecars)
+				index, result.Filtered = max(index, at), result.Filtered || filtered
+				service.InstanceHealth = Of(name, slices.Concat(target.Entries, sidecars), true).InstanceHealth
+			}
 			result.Rows = append(result.Rows, service)
 		}
 		for _, address := range s.ingressAddresses(target.Link) {

@@ -7,6 +7,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/summary"
 	"lictor/internal/acl"
+	"lictor/internal/state"
 )
 
 func TestInstanceHealth(t *testing.T) {
@@ -74,5 +75,44 @@ func TestDrainedSidecar(t *testing.T) {
 	}
 	if details := must(service.Details(tx, acl.AllowAll(), &summary.DetailsRequest{Service: "web"})); !maps.Equal(details.Health, want) {
 		t.Errorf("details: got %v, want %v", details.Health, want)
+	}
+}
+
+// An ingress links every gateway to the service web.
+type ingress struct{ summary.Gateways }
+
+func (ingress) ServicesOf(_ *state.Tx, gateway string) ([]*catalog.GatewayService, uint64) {
+	link := &catalog.GatewayService{GatewayKind: catalog.IngressGateway}
+	link.Gateway.Name, link.Service.Name = gateway, "web"
+	return []*catalog.GatewayService{link}, 1
+}
+
+func TestGatewayServicesFollowSidecars(t *testing.T) {
+	c := newCatalog(t)
+	sidecar := catalog.Instance{ID: "proxy", Service: "web-proxy", Kind: catalog.ConnectProxy, Proxy: catalog.Proxy{DestinationServiceName: "web"}}
+	register(t, c, "a", catalog.Instance{ID: "web", Service: "web"}, catalog.Passing)
+	register(t, c, "a", sidecar, catalog.Passing)
+	gateways, request := summary.Service{Gateways: ingress{}}, &summary.GatewayRequest{Gateway: "edge", InstanceHealth: true}
+	tx := c.Log.DB().Read()
+	_, before, err := gateways.GatewayServices(tx, acl.AllowAll(), request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	register(t, c, "a", sidecar, catalog.Critical)
+	if !tx.Watch().Fired() {
+		t.Error("the sidecar's check did not fire the watch")
+	}
+	list, after, err := gateways.GatewayServices(c.Log.DB().Read(), acl.AllowAll(), request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := *list.Rows[0].InstanceHealth; got != (summary.InstanceHealth{Critical: 1}) {
+		t.Errorf("got %+v, want one critical instance", got)
+	}
+	if after <= before {
+		t.Errorf("the index went from %d to %d", before, after)
+	}
+	if n := list.Rows[0].ChecksCritical; n != 0 {
+		t.Errorf("ChecksCritical is %d, but must not depend on the request for instance health", n)
 	}
 }
