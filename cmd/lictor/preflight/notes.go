@@ -57,6 +57,9 @@ func startNotes() []Note {
 		{ID: "backup-destination", Area: agents, When: Before, Impact: Blocking, onlyUpgrade: true, applies: inFiles(refusesNothing),
 			Text: "If a server's `snapshot_agent` has only an Azure or Google destination, the server no longer starts. It never took a backup. " +
 				"Set `local_storage` or `aws_storage`, or remove the block."},
+		{ID: "container-volume", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true,
+			Text: "If a container has an empty directory mounted at `/data` or `/consul/data`, it may now store its data there. " +
+				"Let user 65532 write it, and do not share it between agents."},
 		{ID: "kubernetes-manifest", Area: agents, When: Before, Impact: Breaking, onlyUpgrade: true,
 			Text: "If you use `dist/kubernetes.yaml` or the chart's `secrets.configSecret`, both are gone. " +
 				"Render [the chart](docs/operations/kubernetes.md#secrets) with `secrets.existingSecret` instead. " +
