@@ -187,7 +187,8 @@ func meshNotes() []Note {
 			Text: "If you alert on Envoy's metrics for denied calls, add their new names. " +
 				"A denied TCP caller counts in `ssl.fail_verify_san`, and no longer reaches an external authorizer. " +
 				"With Envoy 1.36 to 1.39, `http.*.rbac.*` becomes `extension_config_discovery.http_filter.*`. " +
-				"The expiry gauges of a terminating gateway, and of the CA on a TCP sidecar, get a suffix."},
+				"The expiry gauges of a terminating gateway, and of the CA on a TCP sidecar, get a suffix. " +
+				"The former gauges stop updating, so restart terminating gateways after their agents."},
 		{ID: "restart-envoy", Area: mesh, When: After, onlyUpgrade: true, applies: ifProxies(catalog.ConnectProxy, catalog.TerminatingGateway),
 			Text: "If `connect envoy` reaches its agent over TLS, restart it once, so that Envoy follows rotations of the agents' CA. " +
 				"Each Envoy then uses two of the host's `fs.inotify.max_user_instances`."},
