@@ -17,9 +17,16 @@
 {{- if and (include "lictor.onHost" .Values.client) (include "lictor.onHost" .Values.server) }}8311{{ else }}8301{{ end }}
 {{- end }}
 
+{{- /* The client agents' user ID, or nothing if the platform chooses it. */}}
+{{- define "lictor.clientUser" }}
+{{- $user := dig "podSecurityContext" "runAsUser" (include "lictor.userID" .) .Values.client }}
+{{- $user = dig "containerSecurityContext" "runAsUser" $user .Values.client }}
+{{- if toString $user }}{{ int64 $user }}{{ end }}
+{{- end }}
+
 {{- define "lictor.clientConfig" }}
 {{- $config := include "lictor.agentConfig" . | fromYaml }}
-{{- if eq (toString .Values.client.dataHostPath) "auto" }}
+{{- if and (eq (toString .Values.client.dataHostPath) "auto") (include "lictor.clientUser" .) }}
 {{- /* The directory outlasts an uninstallation, and a stored keyring would override the next cluster's gossip key. */}}
 {{- $_ := set $config "disable_keyring_file" true }}
 {{- end }}

@@ -2,12 +2,11 @@
 {{- $name := print (include "lictor.name" .) "-client" }}{{ $labels := include "lictor.labels" $name }}
 {{- $scheme := include "lictor.scheme" . }}{{ $port := include "lictor.port" . }}
 {{- $gossip := include "lictor.clientGossipPort" . }}{{ $autoEncrypt := and (include "lictor.external" .) .Values.externalServers.autoEncrypt }}
-{{- $user := dig "podSecurityContext" "runAsUser" (include "lictor.userID" .) .Values.client }}
-{{- $user = dig "containerSecurityContext" "runAsUser" $user .Values.client }}
+{{- $user := include "lictor.clientUser" . }}
 {{- $hostPath := .Values.client.dataHostPath | default "" }}
 {{- if eq $hostPath "auto" }}
-{{- $hostPath = ternary "" "/var/lib/lictor-k8s" (empty (toString $user)) }}
-{{- else if and $hostPath (not (toString $user)) }}
+{{- $hostPath = ternary "" "/var/lib/lictor-k8s" (empty $user) }}
+{{- else if and $hostPath (not $user) }}
 {{- fail "client.dataHostPath needs a fixed user: set userID or client.podSecurityContext.runAsUser" }}
 {{- end }}
 {{- $files := include "lictor.configFiles" (list (include "lictor.clientConfig" .) .Values.client.extraConfig) -}}
@@ -54,7 +53,7 @@ spec:
       # Kubernetes does not apply fsGroup to a hostPath.
       initContainers:
         - name: own-data
-          command: [chown, -hR, "{{ int64 $user }}", /consul/data]
+          command: [chown, -hR, "{{ $user }}", /consul/data]
           {{- pick $container "image" "imagePullPolicy" "resources" | toYaml | nindent 10 }}
           securityContext:
             runAsNonRoot: false

@@ -73,6 +73,9 @@ func TestValuesDecidePortsAndHostPaths(t *testing.T) {
 		{"client.enabled=true", "/var/lib/lictor-k8s/", 1},
 		{"client.enabled=true,userID=auto", "hostPath", 0},
 		{"client.enabled=true,client.dataHostPath=", "hostPath", 0},
+		{"client.enabled=true", "disable_keyring_file", 1},
+		{"client.enabled=true,userID=auto", "disable_keyring_file", 0},
+		{"client.enabled=true,userID=auto,client.podSecurityContext.runAsUser=100", "disable_keyring_file", 1},
 	} {
 		manifests, err := kube.run("", "helm", "template", "lictor", filepath.Join(repository, "dist/helm/lictor"), "--set="+test.values)
 		must(t, err)
