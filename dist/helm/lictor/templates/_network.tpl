@@ -19,9 +19,11 @@
 
 {{- /* The client agents' user ID, or nothing if the platform chooses it. */}}
 {{- define "lictor.clientUser" }}
-{{- $user := dig "podSecurityContext" "runAsUser" (include "lictor.userID" .) .Values.client }}
-{{- $user = dig "containerSecurityContext" "runAsUser" $user .Values.client }}
-{{- if toString $user }}{{ int64 $user }}{{ end }}
+{{- $podUser := dig "podSecurityContext" "runAsUser" (include "lictor.userID" .) .Values.client }}
+{{- $user := dig "containerSecurityContext" "runAsUser" $podUser .Values.client }}
+{{- /* Kubernetes treats null as unset, but int64 would turn it into root's ID. */}}
+{{- if kindIs "invalid" $user }}{{ $user = $podUser }}{{ end }}
+{{- if and (not (kindIs "invalid" $user)) (toString $user) }}{{ int64 $user }}{{ end }}
 {{- end }}
 
 {{- define "lictor.clientConfig" }}

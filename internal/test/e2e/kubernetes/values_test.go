@@ -76,6 +76,9 @@ func TestValuesDecidePortsAndHostPaths(t *testing.T) {
 		{"client.enabled=true", "disable_keyring_file", 1},
 		{"client.enabled=true,userID=auto", "disable_keyring_file", 0},
 		{"client.enabled=true,userID=auto,client.podSecurityContext.runAsUser=100", "disable_keyring_file", 1},
+		{"client.enabled=true,client.podSecurityContext.runAsUser=0", `chown, -hR, "0"`, 1},
+		{"client.enabled=true,client.podSecurityContext.runAsUser=null", "hostPath", 0},
+		{"client.enabled=true,client.containerSecurityContext.runAsUser=null", `chown, -hR, "65532"`, 1},
 	} {
 		manifests, err := kube.run("", "helm", "template", "lictor", filepath.Join(repository, "dist/helm/lictor"), "--set="+test.values)
 		must(t, err)
