@@ -18,14 +18,15 @@ func (s *Server) newEnrollment(features *raftstore.FeatureGate, keyring *gossip.
 	return enrollment.New(enrollment.Config{Log: s.Raft, Logger: s.Log.With("module", "agent.enrollment"), Problems: s.Problems,
 		Datacenter: s.Settings.Node.Datacenter, Domain: s.Settings.DNS.Domain, Node: s.Settings.Node.Name, LAN: s.LAN, Keyring: keyring.Keyring,
 		CheckAdoption: s.checkAdoption, Voters: voters, Audit: s.OnEnroll,
-		PrepareEviction: s.prepareEviction, Primary: s.Settings.Federate.Primary, WANServers: s.wanServers, CallDatacenter: s.CallDatacenter,
+		PrepareEviction: s.prepareEviction, Primary: s.Settings.Federate.Primary, WANServers: s.WANServers, CallDatacenter: s.CallDatacenter,
 		Evict: func(ctx context.Context) error {
 			return s.leaderLoop.members.evictAll(ctx, s.Raft.DB().ReadUnwatched())
 		},
 		BootstrapACLs: func(ctx context.Context, secret string) error { return s.services.acl.Initialize(ctx, secret) }})
 }
 
-func (s *Server) wanServers() []gossip.Member {
+// WANServers returns the servers in the WAN pool, or nil without that pool.
+func (s *Server) WANServers() []gossip.Member {
 	if s.WAN == nil {
 		return nil
 	}

@@ -21,10 +21,11 @@ var errPolicyUnknown = rpc.Errorf(rpc.NoLeader, "%s (this server has ACL tokens 
 
 // An inheritingServer decides whether a server that omits acl.enabled or acl.default_policy denies by default.
 type inheritingServer struct {
-	announced *AnnouncedPolicy
-	node      *raftstore.Node
-	secondary bool        // the tokens are in the primary datacenter
-	sawQuorum atomic.Bool // gossip has known most voters since the start
+	announced  *AnnouncedPolicy
+	node       *raftstore.Node
+	primary    string                 // the datacenter that has the tokens, or "" if it is this one
+	wanServers func() []gossip.Member // see Backend
+	sawQuorum  atomic.Bool            // gossip has known most voters since the start
 }
 
 // denies reports whether the server enforces tokens with default deny. It does not if that would lock everybody out for good: if
@@ -33,16 +34,28 @@ func (s *inheritingServer) denies() bool {
 	if !s.announced.Denies() {
 		return false
 	}
-	if slices.ContainsFunc(*s.announced.servers.Load(), s.deniesWithoutTokens) {
+	if s.node.Decide(raftstore.UseToken) != raftstore.Serve || aclstore.HasTokens(s.node.DB().ReadUnwatched()) {
 		return true
 	}
-	return s.node.Decide(raftstore.UseToken) != raftstore.Serve || aclstore.HasTokens(s.node.DB().ReadUnwatched())
+	return slices.ContainsFunc(*s.announced.servers.Load(), s.deniesWithoutTokens) || s.primaryMayHaveTokens()
+}
+
+// primaryMayHaveTokens reports whether this is a secondary datacenter that does not know its primary to run without ACLs. It may
+// store no token itself, and must stay closed while a replaced server is not yet in Raft.
+func (s *inheritingServer) primaryMayHaveTokens() bool {
+	if s.primary == "" {
+		return false
+	}
+	servers := slices.DeleteFunc(s.wanServers(), func(m gossip.Member) bool {
+		return m.Meta.Datacenter != s.primary || m.Status == gossip.StatusLeft
+	})
+	return len(servers) == 0 || slices.ContainsFunc(servers, func(m gossip.Member) bool { return m.Meta.ACLs != "0" })
 }
 
 // deniesWithoutTokens reports whether the policy of m applies before this datacenter has a token. Gossip alone does not prove that
 // m is one of its servers, because the leader may be unable to reach it.
 func (s *inheritingServer) deniesWithoutTokens(m gossip.Member) bool {
-	applies := server.CanBootstrapACLs(m) || (s.secondary && announcesDeny(m))
+	applies := server.CanBootstrapACLs(m) || (s.primary != "" && announcesDeny(m))
 	if !applies {
 		return false
 	}

@@ -14,6 +14,7 @@ import (
 	"lictor/agent/server"
 	"lictor/agent/token"
 	"lictor/catalog"
+	"lictor/gossip"
 	"lictor/internal/acl"
 	aclstore "lictor/internal/acl/store"
 	"lictor/internal/foundation/telemetry"
@@ -43,6 +44,7 @@ type Backend struct {
 	Views       func() *view.Views // a server creates its views after it has called Open
 	Node        *raftstore.Node
 	Datacenters func() []string                                           // lists the datacenters that the server knows
+	WANServers  func() []gossip.Member                                    // returns a copy of the servers in the WAN pool
 	SyncACLs    func(ctx context.Context, token string, write bool) error // see server.Server.SyncACLs
 }
 
@@ -70,7 +72,7 @@ func (r *Resolver) Open(b Backend) server.Resolvers {
 	r.backend = b
 	node := b.Node
 	if r.Settings.ACL.Inherits && node != nil {
-		r.inheriting = &inheritingServer{announced: r.announced, node: node, secondary: r.Settings.Primary() != ""}
+		r.inheriting = &inheritingServer{announced: r.announced, node: node, primary: r.Settings.Primary(), wanServers: b.WANServers}
 	} else if r.Settings.ACL.Inherits {
 		r.guard = r.newGuard()
 	}

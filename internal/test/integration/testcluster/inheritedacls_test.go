@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -171,8 +172,9 @@ func TestClusterWithoutTokensIsNotLockedOut(t *testing.T) {
 // A server that is only in gossip never leads either, and nobody would have the token to remove it.
 func TestServerOutsideRaftDoesNotLockOutAClusterWithoutTokens(t *testing.T) {
 	t.Parallel()
-	Federate(t, 2, 1, 0, `primary_datacenter = "dc1"`, func(f *Federation) {
-		for _, c := range []*Cluster{f.DC(1), f.DC(2)} {
+	for dc := 1; dc <= 2; dc++ {
+		Federate(t, 2, 1, 0, `primary_datacenter = "dc1"`, func(f *Federation) {
+			c := f.DC(dc)
 			leader := c.Leader()
 			client := c.Add(leader.Name+"-client", false)
 			stray := c.newNode(leader.Name+"-stray", true, closedConfig)
@@ -189,8 +191,8 @@ func TestServerOutsideRaftDoesNotLockOutAClusterWithoutTokens(t *testing.T) {
 			stray.Crash()
 			c.Sleep(time.Minute)
 			leader.Put("key", "value")
-		}
-	})
+		})
+	}
 }
 
 func TestACLsEndWithTheLastServerThatDenies(t *testing.T) {
@@ -240,6 +242,42 @@ func TestSecondaryServerThatOmitsACLSettingsEnforcesThem(t *testing.T) {
 		unaware := secondary.Add("unaware", true) // it even takes its datacenter for the primary
 		secondary.Eventually("the server votes", func() bool { return strings.Count(unaware.Get("/v1/status/peers"), ":8300") == 3 })
 		secondary.wantClosed()
+		for _, n := range append(primary.Running(), secondary.Running()...) { // the final checks need a default token
+			n.Crash()
+		}
+	})
+}
+
+// A replaced server has a new ID, so Raft has no server that denies until the leader adds it. Here no leader can.
+func TestSecondaryStaysClosedWhileItsServerIsReplaced(t *testing.T) {
+	t.Parallel()
+	Federate(t, 2, 1, 0, `primary_datacenter = "dc1"`, func(f *Federation) {
+		primary, secondary := f.DC(1), f.DC(2)
+		replaced := secondary.Leader()
+		for _, n := range []*Node{primary.Leader(), replaced} {
+			n.Crash()
+			n.Settings = closedConfig + "\n" + `acl { tokens { replication = "` + managementToken + `" } }`
+			n.Start()
+			n.manage("PUT", "/v1/kv/secret", "password")
+		}
+		added := secondary.Add("added", true, `primary_datacenter = "dc1"`)
+		added.manage("GET", "/v1/kv/secret", "")
+		secondary.Eventually("the server votes", func() bool { return strings.Count(added.Get("/v1/status/peers"), ":8300") == 2 })
+
+		replaced.Crash()
+		secondary.Sleep(time.Minute)
+		if err := os.RemoveAll(replaced.Cfg.DataDir()); err != nil {
+			t.Fatal(err)
+		}
+		replaced.Settings += "\nbootstrap = false bootstrap_expect = 0"
+		replaced.Start()
+		secondary.Eventually("gossip has the new ID", func() bool {
+			return strings.Contains(added.Get(withToken("/v1/agent/members", managementToken)), replaced.NodeID)
+		})
+		secondary.Sleep(time.Second)
+		if r := added.Request("GET", "/v1/kv/secret?raw&stale", ""); r.Status != http.StatusForbidden {
+			t.Errorf("a read without a token: %d %s", r.Status, r.Body)
+		}
 		for _, n := range append(primary.Running(), secondary.Running()...) { // the final checks need a default token
 			n.Crash()
 		}
