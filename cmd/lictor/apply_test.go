@@ -87,6 +87,26 @@ func TestApplyKeepsWhatFilesCannotHold(t *testing.T) {
 	a.expect(1, "Cannot update key shop/port: it has a TTL", "apply", dir)
 }
 
+func TestApplyNamesTheIntentionIDsThatItRemoves(t *testing.T) {
+	a := newRealAgent(t, oneServer).waitForLeader()
+	a.expect(0, "", "intention create -meta=owner=shop web db")
+	dir := t.TempDir()
+	a.expect(0, "", "export", dir)
+	a.expect(0, "Plan: 0 to create, 0 to update, 0 to delete.", "apply", dir)
+	a.expect(0, "owner", "intention get web db")
+
+	const warning = "removes the IDs, times and Meta"
+	intentions := func(action string) string {
+		text := fmt.Sprintf(`Kind = "service-intentions" Name = "db" Sources = [{ Name = "web" Action = %q }]`, action)
+		return newFolder(t, map[string]string{"config/db.hcl": text})
+	}
+	a.expect(2, warning, "apply -dry-run", intentions("deny"))
+	a.expect(0, warning, "apply", intentions("deny"))
+	if code, _, stderr := a.lictor("apply", intentions("allow")); code != 0 || strings.Contains(stderr, warning) {
+		t.Errorf("an entry without IDs: exit code %d:\n%s", code, stderr)
+	}
+}
+
 func TestApplyStopsAtAWriteAfterItsPlan(t *testing.T) {
 	a := newRealAgent(t, serverWithACLs).waitForLeader()
 	theirs := filepath.Join(newFolder(t, shopFiles("theirs")), "config/web.hcl")

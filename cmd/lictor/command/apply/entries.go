@@ -131,7 +131,17 @@ func (s *storedEntries) change(id string, file *entryFile) (*change, error) {
 		c.Diff = diff(before, after)
 	}
 	c.warnings = entryWarnings(c, s.unknownFields[id])
+	if c.Action == actionUpdate && hasIntentionIDs(old) && !hasIntentionIDs(c.entry) {
+		c.warnings = append(c.warnings, "the update removes the IDs, times and Meta of all intentions for this destination")
+	}
 	return c, nil
+}
+
+// hasIntentionIDs reports whether e has intentions from the API that addresses them by ID. The diff omits the fields of that API.
+func hasIntentionIDs(e *configentry.Entry) bool {
+	content, _ := e.Content() // NormalJSON has reported any error
+	intentions, ok := content.(*configentry.Intentions)
+	return ok && slices.ContainsFunc(intentions.Sources, func(s *configentry.Source) bool { return s != nil && s.LegacyID != "" })
 }
 
 func entryWarnings(c *change, unknownFields []string) []string {
