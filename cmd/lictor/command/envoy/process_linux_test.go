@@ -90,6 +90,18 @@ func TestRedirectTrafficClosesIPv6(t *testing.T) {
 	}
 }
 
+// "ip6tables -F" keeps the chain, but deletes the rule that jumps to it.
+func TestRedirectTrafficRestoresIPv6Jump(t *testing.T) {
+	for checkExit, wantInserted := range []bool{false, true} {
+		path := fakeProgram(t, "ip6tables", fmt.Sprintf(`[ "$3" = -C ] && exit %d; echo "$@" >>"$0.log"`, checkExit))
+		err := (&redirection{servicePort: 8080}).closeIPv6("")
+		calls, _ := os.ReadFile(path + ".log")
+		if err != nil || strings.Contains(string(calls), "-I INPUT") != wantInserted {
+			t.Errorf("the check for the jump exits with %d: got %v and\n%s", checkExit, err, calls)
+		}
+	}
+}
+
 func TestPermissiveModeComesFromDefaults(t *testing.T) {
 	for _, c := range []struct {
 		service, global string
