@@ -65,6 +65,23 @@ func (p *Pool) hasClone(addr netip.AddrPort) (bool, error) {
 	return current.transport.pingClone(current.serf, p.cfg.memberName(), addr, len(p.joining) > 0)
 }
 
+// ReachesSelf reports whether gossip for an IP address arrives at this agent, as it does on a host with several addresses.
+func (p *Pool) ReachesSelf(ip netip.Addr) bool {
+	current := p.instance.Load()
+	if current == nil {
+		return false
+	}
+	e := &echoDetector{to: netip.AddrPortFrom(ip, p.Addr().Port())}
+	t := current.transport
+	t.cloneCheck <- struct{}{}
+	defer func() { <-t.cloneCheck }()
+	t.echo.Store(e)
+	defer t.echo.Store(nil)
+	// The response goes to the advertised address, which NAT may block, so only the echo counts.
+	_, _ = current.serf.Memberlist().Ping(p.cfg.memberName(), net.UDPAddrFromAddrPort(e.to))
+	return e.detected()
+}
+
 func (t *netTransport) pingClone(s *serf.Serf, name string, addr netip.AddrPort, outbound bool) (bool, error) {
 	if outbound { // an outbound join waits for its turn
 		t.cloneCheck <- struct{}{}

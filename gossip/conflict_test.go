@@ -200,6 +200,19 @@ func TestEchoDetector(t *testing.T) {
 	}
 }
 
+func TestReachesSelf(t *testing.T) {
+	simulate(t, func(s *sim) {
+		s.start(2, func(c *Config) { c.NodeName, c.Tags.ID = "node1", "id-1" }) // a clone
+		s.start(3, nil)
+		p := s.start(1, func(c *Config) { c.AdvertiseAddr = simHost(9) })
+		for host, want := range map[int]bool{1: true, 2: false, 3: false, 4: false} {
+			if got := p.ReachesSelf(simAddr(host).Addr()); got != want {
+				t.Errorf("host %d: got %t, want %t", host, got, want)
+			}
+		}
+	})
+}
+
 // Each side of a partition has a different member with the same name.
 func TestPartitionHealsDespiteNameConflict(t *testing.T) {
 	simulate(t, func(s *sim) {
