@@ -1,12 +1,14 @@
 package local
 
 import (
+	"context"
 	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/state"
 )
 
 func TestSyncWaitsOnlyForAnotherAgentAtTheNodesAddress(t *testing.T) {
@@ -30,4 +32,37 @@ func TestSyncWaitsOnlyForAnotherAgentAtTheNodesAddress(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A leaderlessCatalog holds each read until it gives up on a leader.
+type leaderlessCatalog struct {
+	Catalog
+	MaintenanceRequests
+	hold time.Duration
+}
+
+func (c leaderlessCatalog) Registered(context.Context, string) (*Remote, error) {
+	time.Sleep(c.hold)
+	return nil, state.ErrNoLeader
+}
+
+func (c leaderlessCatalog) PendingMaintenance(context.Context, string) (catalog.PendingMaintenance, error) {
+	time.Sleep(c.hold)
+	return catalog.PendingMaintenance{}, state.ErrNoLeader
+}
+
+// Registrations wait for the sync until a round has failed.
+func TestRoundWaitsForALeaderOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		servers := leaderlessCatalog{hold: 7 * time.Second}
+		b := open(t, func(c *Config) { c.Catalog, c.Maintenance = servers, servers })
+		defer b.Stop()
+		b.Start()
+		time.Sleep(servers.hold + time.Millisecond)
+		start := time.Now()
+		b.register(&catalog.ServiceDefinition{Name: "web"})
+		if took := time.Since(start); took > 0 {
+			t.Errorf("the registration waited for %s", took)
+		}
+	})
 }
