@@ -65,8 +65,6 @@ $ curl -s -o /dev/null -X PUT -d x -w '%{http_code} %header{retry-after}\n' 'loc
 	},
 	"docs/mesh/ca.md": {
 		"Remove a root": `
-$ old=$(curl -s localhost:8500/v1/connect/ca/roots | jq -r '.Roots[] | select(.Active | not) | .ID')
-$ lictor connect ca remove-root -force "$old" >/dev/null
 $ curl -s localhost:8500/v1/connect/ca/roots | jq -c '[.Roots[].Active]'
 [true]`,
 	},

@@ -122,6 +122,9 @@ func (h *meshHost) follow(page, heading string, pairs ...string) {
 	h.Logf("%s: following %q on %s", page, heading, h.host.addr)
 	text := with(devAgentBlock.ReplaceAllString(h.section(page, heading), ""), append(pairs,
 		"localhost:8500", "https://localhost:8501", "lictor services register ", "lictor services register -token="+h.serviceToken+" ")...)
+	if !strings.Contains(text, "```") {
+		h.Fatalf("%s: the section %q has no command", page, heading)
+	}
 	text = builtInProxyBlock.ReplaceAllStringFunc(text, func(block string) string {
 		m := builtInProxyBlock.FindStringSubmatch(block)
 		return fmt.Sprintf("```sh\n%[2]s%[3]s\n%[2]s```\n<!-- test: wait until %[1]s -->", m[1], m[2], h.sidecarCommand(m[3]))

@@ -107,7 +107,6 @@ func proxyTransparently(h, other *meshHost) {
 
 // replaceRoot follows ca.md. Each call to billing is a new TLS connection between two Envoys.
 func replaceRoot(h *meshHost) {
-	h.follow("ca.md", "Use the built-in CA")
 	// The last full line of a PEM certificate is a part of its signature.
 	signature := h.run("curl -s https://localhost:8501/v1/connect/ca/roots | jq -r '.Roots[0].RootCert' | grep -E '^[^-]{64}$' | tail -1")
 	trustsOldRoot := fmt.Sprintf("curl -fsS 127.0.0.1:19002/config_dump >dump && { grep -qF %q dump && echo yes || echo no; }", signature)
