@@ -130,6 +130,23 @@ func TestExpiredRootsMakeRoomForRotations(t *testing.T) {
 	})
 }
 
+// The cross-signatures are public, so they still lead from the leaked root to the first after the leader has removed the one between.
+func TestForcedRemovalNamesRootAboveARemovedOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPruner(newPrimary(t, nil))
+		first := p.rotate()
+		between := p.rotate()
+		p.runOnce()
+		time.Sleep(2 * time.Hour)
+		p.runOnce()
+		wantError(t, p.remove(between, true), "not found")
+		leaked := p.rotate()
+		wantError(t, p.remove(leaked, true), "root "+first+" may have cross-signed it")
+		noError(t, p.remove(first, true))
+		noError(t, p.remove(leaked, true))
+	})
+}
+
 func TestExpiredRootGoesAndItsCrossSignatureStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		primary := newPruner(newPrimary(t, nil))
