@@ -2,6 +2,7 @@ package authz
 
 import (
 	"fmt"
+	"net/url"
 	"regexp"
 	"regexp/syntax"
 	"slices"
@@ -122,6 +123,22 @@ func spellCharacter(c string) string {
 
 // hasTwoSpellings reports whether a character and its escape both survive Envoy's normalization, and mean the same to an application.
 func hasTwoSpellings(c string) bool {
-	const others = `ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/\%`
-	return !strings.Contains(others, c)
+	return !strings.Contains(unreserved+`/\%`, c)
+}
+
+// unreserved has the characters whose escapes Envoy's normalization decodes.
+const unreserved = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~"
+
+// DecodeUnreserved decodes the escapes in a path that Envoy decodes in a request, so that the two can match.
+func DecodeUnreserved(n configentry.Normalization, path string) string {
+	if n.InsecureDisablePathNormalization {
+		return path
+	}
+	return escapeOrCharacter.ReplaceAllStringFunc(path, func(part string) string {
+		decoded, err := url.PathUnescape(part)
+		if err != nil || !strings.Contains(unreserved, decoded) {
+			return part
+		}
+		return decoded
+	})
 }
