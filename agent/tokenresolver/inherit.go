@@ -23,6 +23,7 @@ var errPolicyUnknown = rpc.Errorf(rpc.NoLeader, "%s (this server has ACL tokens 
 type inheritingServer struct {
 	announced  *AnnouncedPolicy
 	node       *raftstore.Node
+	datacenter string
 	primary    string                 // the datacenter that has the tokens, or "" if it is this one
 	wanServers func() []gossip.Member // see Backend
 	sawQuorum  atomic.Bool            // gossip has known most voters since the start
@@ -40,16 +41,26 @@ func (s *inheritingServer) denies() bool {
 	return slices.ContainsFunc(*s.announced.servers.Load(), s.deniesWithoutTokens) || s.primaryMayHaveTokens()
 }
 
-// primaryMayHaveTokens reports whether this is a secondary datacenter that does not know its primary to run without ACLs. It may
-// store no token itself, and must stay closed while a replaced server is not yet in Raft.
+// primaryMayHaveTokens reports whether this may be a secondary datacenter whose primary runs with ACLs. It may store no token itself,
+// and must stay closed while its server that denies is down, or replaced and not yet in Raft.
 func (s *inheritingServer) primaryMayHaveTokens() bool {
+	ranWithACLs := aclstore.Tokens.Get(s.node.DB().ReadUnwatched(), aclstore.AnonymousID) != nil // the first leader with ACLs creates it
 	if s.primary == "" {
-		return false
+		return ranWithACLs && s.otherDatacenterHasACLs() // this server may also omit primary_datacenter
+	}
+	if ranWithACLs { // gossip does not show that a server of the primary inherits its ACLs
+		return true
 	}
 	servers := slices.DeleteFunc(s.wanServers(), func(m gossip.Member) bool {
 		return m.Meta.Datacenter != s.primary || m.Status == gossip.StatusLeft
 	})
 	return len(servers) == 0 || slices.ContainsFunc(servers, func(m gossip.Member) bool { return m.Meta.ACLs != "0" })
+}
+
+func (s *inheritingServer) otherDatacenterHasACLs() bool {
+	return slices.ContainsFunc(s.wanServers(), func(m gossip.Member) bool {
+		return m.Meta.Datacenter != s.datacenter && m.Status != gossip.StatusLeft && m.Meta.ACLs != "0"
+	})
 }
 
 // deniesWithoutTokens reports whether the policy of m applies before this datacenter has a token. Gossip alone does not prove that

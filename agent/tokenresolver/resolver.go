@@ -72,7 +72,8 @@ func (r *Resolver) Open(b Backend) server.Resolvers {
 	r.backend = b
 	node := b.Node
 	if r.Settings.ACL.Inherits && node != nil {
-		r.inheriting = &inheritingServer{announced: r.announced, node: node, primary: r.Settings.Primary(), wanServers: b.WANServers}
+		r.inheriting = &inheritingServer{announced: r.announced, node: node, datacenter: r.Settings.Node.Datacenter,
+			primary: r.Settings.Primary(), wanServers: b.WANServers}
 	} else if r.Settings.ACL.Inherits {
 		r.guard = r.newGuard()
 	}

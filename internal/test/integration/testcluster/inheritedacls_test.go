@@ -251,28 +251,50 @@ func TestSecondaryServerThatOmitsACLSettingsEnforcesThem(t *testing.T) {
 // A replaced server has a new ID, so Raft has no server that denies until the leader adds it. Here no leader can.
 func TestSecondaryStaysClosedWhileItsServerIsReplaced(t *testing.T) {
 	t.Parallel()
+	const knowsPrimary = `primary_datacenter = "dc1"`
+	t.Run("with-primary", func(t *testing.T) { replaceServerOfSecondary(t, knowsPrimary, false) })
+	t.Run("without-primary", func(t *testing.T) { replaceServerOfSecondary(t, "", false) })
+	t.Run("primary-inherits", func(t *testing.T) { replaceServerOfSecondary(t, knowsPrimary, true) })
+}
+
+// replaceServerOfSecondary replaces the only server that denies, and checks that a second server with the settings stays closed.
+// With primaryInherits, the primary's only server in the WAN pool omits the ACL settings.
+func replaceServerOfSecondary(t *testing.T, settings string, primaryInherits bool) {
+	t.Parallel()
 	Federate(t, 2, 1, 0, `primary_datacenter = "dc1"`, func(f *Federation) {
 		primary, secondary := f.DC(1), f.DC(2)
-		replaced := secondary.Leader()
-		for _, n := range []*Node{primary.Leader(), replaced} {
+		first, replaced := primary.Leader(), secondary.Leader()
+		if primaryInherits {
+			inheriting := primary.Add("inheriting", true, settings)
+			primary.Eventually("the server votes", func() bool { return strings.Count(inheriting.Get("/v1/status/peers"), ":8300") == 2 })
+		}
+		for _, n := range []*Node{first, replaced} {
 			n.Crash()
 			n.Settings = closedConfig + "\n" + `acl { tokens { replication = "` + managementToken + `" } }`
+			if primaryInherits && n == first {
+				n.Settings += "\nports { serf_wan = -1 }"
+			}
 			n.Start()
 			n.manage("PUT", "/v1/kv/secret", "password")
 		}
-		added := secondary.Add("added", true, `primary_datacenter = "dc1"`)
-		added.manage("GET", "/v1/kv/secret", "")
+		added := secondary.Add("added", true, settings, `acl { tokens { agent_recovery = "recovery" } }`)
 		secondary.Eventually("the server votes", func() bool { return strings.Count(added.Get("/v1/status/peers"), ":8300") == 2 })
+		secondary.Eventually("the server has the state", func() bool {
+			return added.Request("GET", "/v1/kv/secret?stale", "").Status == http.StatusForbidden
+		})
 
 		replaced.Crash()
 		secondary.Sleep(time.Minute)
+		if r := added.Request("GET", "/v1/kv/secret?raw&stale", ""); r.Status != http.StatusForbidden {
+			t.Errorf("a read without a token while the server is down: %d %s", r.Status, r.Body)
+		}
 		if err := os.RemoveAll(replaced.Cfg.DataDir()); err != nil {
 			t.Fatal(err)
 		}
 		replaced.Settings += "\nbootstrap = false bootstrap_expect = 0"
 		replaced.Start()
 		secondary.Eventually("gossip has the new ID", func() bool {
-			return strings.Contains(added.Get(withToken("/v1/agent/members", managementToken)), replaced.NodeID)
+			return strings.Contains(added.Get(withToken("/v1/agent/members", "recovery")), replaced.NodeID)
 		})
 		secondary.Sleep(time.Second)
 		if r := added.Request("GET", "/v1/kv/secret?raw&stale", ""); r.Status != http.StatusForbidden {
