@@ -233,6 +233,12 @@ func TestAPIGateway(t *testing.T) {
 				`},{"Matches":[{"Path":{"Match":"exact","Value":"/a"},"Query":[{"Match":"exact","Name":"q","Value":"1"}]}],"Filters":{"RetryFilter":{"NumRetries":2}},` + toWeb),
 			want: []string{"path:/a,...exact:1...num_retries:2...{prefix:/admin},direct_response:{status:403}...{prefix:/},route:", "JWT filters are not supported"},
 		},
+		"precedence of a path with escapes": {
+			spec: listener(""),
+			entries: route(`"Matches":[{"Path":{"Match":"prefix","Value":"/%7Euser"}}],` + toWeb +
+				`},{"Matches":[{"Path":{"Match":"prefix","Value":"/~user/a"}}],"Filters":` + jwt + `,` + toWeb),
+			want: []string{"{prefix:/~user/a},direct_response:{status:403}...{prefix:/~user},route:", "JWT filters are not supported"},
+		},
 		"normalization": {
 			spec: listener(""), entries: route(toWeb, mergeSlashes),
 			want: []string{"normalize_path:true...merge_slashes:true"}, absent: []string{"status:400"},
