@@ -13,6 +13,7 @@ type WatchSet struct {
 	keys      *keySet // nil unless the transaction watches by key; its channel is one of channels
 	abandoned <-chan struct{}
 	passive   *passiveSet // nil unless the transaction has used Passive or ValidUntil
+	outside   bool        // the transaction has used WatchChannel
 }
 
 // watchTrigger watches a node or leaf in a read transaction.
@@ -26,8 +27,12 @@ func (tx *Tx) watchTrigger(t *trigger) {
 func (tx *Tx) WatchChannel(changed <-chan struct{}) {
 	if tx.watch != nil {
 		tx.watch.channels.add(changed)
+		tx.watch.outside = true
 	}
 }
+
+// Outside reports whether the result depends on data outside the state, which changes without a new Raft index.
+func (w *WatchSet) Outside() bool { return w != nil && w.outside }
 
 // Fired reports whether any watched data has changed, or the set has Lapsed. It does not wait for a change.
 func (w *WatchSet) Fired() bool {

@@ -58,7 +58,8 @@ func (r *Result) Fresh() bool {
 }
 
 // continueIndex keeps the index of a local result from going back. If there are waiters and the content and revision are
-// identical to what they hold, the index stays, so that none wakes. A snapshot restore always raises it.
+// identical to what they hold, the index stays, so that none wakes. A snapshot restore always raises it, and so does
+// other content from outside the state.
 func (r *Result) continueIndex(old *Result, hasWaiters bool) {
 	if old.watch != nil && old.watch.Abandoned() {
 		r.index = max(r.index, old.index+1)
@@ -66,6 +67,8 @@ func (r *Result) continueIndex(old *Result, hasWaiters bool) {
 	}
 	r.index = max(r.index, old.index)
 	switch {
+	case r.index == old.index && r.watch.Outside() && !r.same(old):
+		r.index++
 	case r.index == old.index:
 		r.unannounced = old.unannounced || (old.watch != nil && old.watch.Lapsed() && !r.same(old))
 		r.keepIndex(old)
