@@ -44,12 +44,12 @@ func (s *inheritingServer) denies() bool {
 // primaryMayHaveTokens reports whether this may be a secondary datacenter whose primary runs with ACLs. It may store no token itself,
 // and must stay closed while its server that denies is down, or replaced and not yet in Raft.
 func (s *inheritingServer) primaryMayHaveTokens() bool {
-	ranWithACLs := aclstore.Tokens.Get(s.node.DB().ReadUnwatched(), aclstore.AnonymousID) != nil // the first leader with ACLs creates it
 	if s.primary == "" {
-		return ranWithACLs && s.otherDatacenterHasACLs() // this server may also omit primary_datacenter
+		return s.otherDatacenterHasACLs() // this server may also omit primary_datacenter
 	}
-	if ranWithACLs { // gossip does not show that a server of the primary inherits its ACLs
-		return true
+	ranWithACLs := aclstore.Tokens.Get(s.node.DB().ReadUnwatched(), aclstore.AnonymousID) != nil // the first leader with ACLs creates it
+	if ranWithACLs {
+		return true // gossip does not show that a server of the primary inherits its ACLs
 	}
 	servers := slices.DeleteFunc(s.wanServers(), func(m gossip.Member) bool {
 		return m.Meta.Datacenter != s.primary || m.Status == gossip.StatusLeft

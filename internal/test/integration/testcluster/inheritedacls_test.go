@@ -305,3 +305,28 @@ func replaceServerOfSecondary(t *testing.T, settings string, primaryInherits boo
 		}
 	})
 }
+
+// Only a leader with ACLs stores the anonymous token, so this secondary's state does not show that it is closed.
+func TestSecondaryStaysClosedIfItsServerThatDeniesNeverLed(t *testing.T) {
+	t.Parallel()
+	const settings = `primary_datacenter = "dc1" autopilot { cleanup_dead_servers = false }`
+	Federate(t, 2, 1, 0, settings, func(f *Federation) {
+		first, secondary := f.DC(1).Leader(), f.DC(2)
+		secondary.Leader().manage("PUT", "/v1/kv/secret", "password")
+		first.Crash()
+		first.Settings = closedConfig
+		first.Start()
+		denying := secondary.Add("denying", true, closedConfig)
+		added := secondary.Add("added", true)
+		secondary.Eventually("the servers vote", func() bool { return strings.Count(added.Get("/v1/status/peers"), ":8300") == 3 })
+
+		denying.Crash()
+		secondary.Sleep(time.Minute)
+		if r := added.Request("GET", "/v1/kv/secret?raw&stale", ""); r.Status != http.StatusForbidden {
+			t.Errorf("a read without a token while the server is down: %d %s", r.Status, r.Body)
+		}
+		for _, n := range append(secondary.Running(), first) { // the final checks need a default token
+			n.Crash()
+		}
+	})
+}
