@@ -47,11 +47,11 @@ func startGuest(t *testing.T) *guest {
 		login: &ssh.ClientConfig{User: "admin", Auth: []ssh.AuthMethod{ssh.PublicKeys(key)}, HostKeyCallback: ssh.InsecureIgnoreHostKey()},
 		qemu: proccluster.NewProcess(t, "qemu", proccluster.Command{Path: "qemu-system-x86_64", Args: []string{
 			"-accel", "tcg", "-m", "1G", "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
-			"-kernel", filepath.Join(*image, "kernel"),
+			"-kernel", filepath.Join(*image, "kernel"), "-initrd", filepath.Join(*image, "initrd"),
 			// The last three options skip work that is slow or unreliable under emulation.
-			"-append", "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet net.ifnames=0 mitigations=off cryptomgr.notests no_timer_check",
+			"-append", "root=/dev/vda rootwait rw console=ttyS0 quiet net.ifnames=0 mitigations=off cryptomgr.notests no_timer_check",
 			// A power cut loses the guest's page cache and not the host's, so the host need not sync.
-			"-drive", "id=disk,if=none,format=raw,cache=unsafe,file=" + disk, "-device", "nvme,drive=disk,serial=guest",
+			"-drive", "id=disk,if=none,format=raw,cache=unsafe,file=" + disk, "-device", "virtio-blk-pci,drive=disk",
 			"-netdev", "tap,id=net,ifname=tap0,script=no,downscript=no", "-device", "virtio-net-pci,netdev=net,romfile=",
 			"-device", "virtio-rng-pci",
 		}}),
