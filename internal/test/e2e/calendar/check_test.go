@@ -173,11 +173,20 @@ func (c *cluster) hasBackup() error {
 	return cmp.Or(err, expect(passing, "the checks are %+v", checks))
 }
 
+// handshakeProblems are what a listener reports when it rejects a peer's certificate, or the peer rejects the listener's.
+var handshakeProblems = []problem.Code{
+	problem.HTTPSRefused,
+	problem.RPCRefused,
+	problem.RPCHandshakeFailed,
+	problem.GRPCRefused,
+	problem.GRPCCertificateRejected,
+}
+
 // hasNoProblem ignores refusals that have stopped. A listener learns of no recovery, so the agent lists them for five more minutes.
 func (h *host) hasNoProblem(allowed []problem.Code) error {
 	problems, err := h.problems()
 	problems = slices.DeleteFunc(problems, func(p problem.Problem) bool {
-		refusal := slices.Contains([]problem.Code{problem.HTTPSRefused, problem.RPCRefused, problem.GRPCRefused}, p.Code)
+		refusal := slices.Contains(handshakeProblems, p.Code)
 		return !p.Persistent || slices.Contains(allowed, p.Code) || (refusal && h.clock.Now().Sub(p.Last).Abs() > 20*time.Second)
 	})
 	return cmp.Or(err, expect(len(problems) == 0, "it lists %+v", problems))
