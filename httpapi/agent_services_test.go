@@ -372,7 +372,6 @@ func TestInvalidServiceBodies(t *testing.T) {
 		`{"Name":"x","Service":{"Port":1}}`:  `Request decode failed: json: unknown field "Service"`,
 		`{"Service":"x"}`:                    "Missing service name",
 		`{"Name":"x","Namespace":"a"}`:       `Request decode failed: json: unknown field "Namespace"`,
-		`{"Name":"x","Meta":{"a":1}}`:        "Request decode failed: unexpected JSON number in Meta: expected a string",
 		`{"Name":"x","Check":{"TTL":"abc"}}`: `Request decode failed: invalid duration "abc": use a number with the unit ms, s, m or h, such as 90s or 720h`,
 		`{"Name":"x","Check":{"Name":"c"}}`:  "Invalid check: TTL must be > 0 for TTL checks",
 		`{"Name":"x","Address":"::"}`:        "Invalid service address",

@@ -6,9 +6,11 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 
+	"lictor/internal/acl"
 	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/view"
 )
@@ -103,4 +105,20 @@ func TestPrettyDoesNotExpandDeepStoredData(t *testing.T) {
 	if w.Body.String() != stored+"\n" {
 		t.Errorf("%d stored bytes became %d", len(stored), w.Body.Len())
 	}
+}
+
+// The releases of encoding/json differ in how much of a nested field's path they report.
+func TestWrongTypeNamesNestedField(t *testing.T) {
+	check := func(status int, text, want string) {
+		t.Helper()
+		pattern := "^Request decode failed: unexpected JSON " + want + "$"
+		if status != http.StatusBadRequest || !regexp.MustCompile(pattern).MatchString(text) {
+			t.Errorf("got %d %s, want 400 and %s", status, text, pattern)
+		}
+	}
+	w := doRequest(newAgentServer(newFakeRegistry()), put, "/v1/agent/service/register", `{"Name":"x","Meta":{"a":1}}`)
+	check(w.Code, w.Body.String(), `number in Meta(\.a)?: expected a string`)
+
+	status, _, text := newCatalogServer(t, acl.AllowAll()).do(put, "/v1/catalog/register", `{"Check": {"Definition": []}}`)
+	check(status, text, `array in (Check\.)?Definition: expected an object`)
 }
