@@ -21,9 +21,15 @@ func FuzzRequest(f *testing.F) {
 	f.Cleanup(views.Stop)
 	view.Handle(views, kv.GetQuery, (&kv.Service{}).Get)
 	view.HandleList(views, catalog.ServiceHealthQuery, (&catalog.Service{}).ServiceHealth())
+	key := must(rpc.Append(nil, &kv.Get{Key: "a"}))
+	service := must(rpc.Append(nil, &catalog.ServiceHealth{Service: "a", NodeMeta: catalog.PairsOf(map[string]string{"a": "b"})}))
 	for _, q := range []view.Request{
-		{Query: kv.GetQuery.Name, Args: must(rpc.Append(nil, &kv.Get{Key: "a"})), ReadOptions: state.ReadOptions{Consistency: 77}},
-		{Query: catalog.ServiceHealthQuery.Name, Args: must(rpc.Append(nil, &catalog.ServiceHealth{Service: "a", NodeMeta: catalog.PairsOf(map[string]string{"a": "b"})}))},
+		{Query: kv.GetQuery.Name, Args: key, ReadOptions: state.ReadOptions{Consistency: 77}},
+		{Query: kv.GetQuery.Name, Args: key, MaxSize: 4},
+		{Query: kv.GetQuery.Name, Args: key, BarrierOnly: true},
+		{Query: kv.GetQuery.Name, Args: key, WantsDigest: true, CachedDigests: []view.Digest{{1}}},
+		{Query: catalog.ServiceHealthQuery.Name, Args: service},
+		{Query: catalog.ServiceHealthQuery.Name, Args: service, Deltas: true, CachedRows: true, CachedVersion: view.Version{Server: 1, Seq: 1}},
 		{Query: kv.GetQuery.Name, Args: []byte{0xdf, 0xff, 0xff, 0xff, 0xff}},
 	} {
 		f.Add(must(rpc.Append(nil, &q)))
@@ -35,6 +41,12 @@ func FuzzRequest(f *testing.F) {
 		}
 		p, err := views.Answer(t.Context(), rpc.Header{}, &q)
 		if err != nil {
+			return
+		}
+		if q.BarrierOnly || p.Deferred > 0 {
+			if p.Body != nil || p.Delta != nil || (!q.BarrierOnly && p.Deferred <= q.MaxSize) {
+				t.Errorf("response to %+v: %+v, want no result", q, p)
+			}
 			return
 		}
 		q.CachedVersion = p.Version
