@@ -50,8 +50,13 @@ func FuzzRequest(f *testing.F) {
 			return
 		}
 		q.CachedVersion = p.Version
-		if p, err = views.Answer(t.Context(), rpc.Header{}, &q); err != nil || p.Unchanged != (p.Version == q.CachedVersion) || p.Unchanged == (p.Body != nil) {
-			t.Errorf("second request: %+v, %v", p, err)
+		p, err = views.Answer(t.Context(), rpc.Header{}, &q)
+		if err != nil {
+			t.Fatalf("second request: %v", err)
+		}
+		hasResult := p.Body != nil || p.Delta != nil
+		if p.Unchanged != (p.Version == q.CachedVersion) || p.Unchanged == hasResult {
+			t.Errorf("second request: %+v", p)
 		}
 	})
 }
