@@ -78,7 +78,7 @@ func (d serfDelegate) NotifyMsg(msg []byte) {
 		d.Delegate.NotifyMsg(msg)
 		return
 	}
-	if intent.Prune && msg[0] == leaveIntentType && d.pool.postponePrune(intent.Node, intent.LTime) {
+	if intent.Prune && msg[0] == leaveIntentType && d.pool.postponePrune(intent.Node, intent.LTime, msg) {
 		return
 	}
 	d.Delegate.NotifyMsg(msg)

@@ -1,10 +1,12 @@
 package gossip
 
 import (
-	"context"
+	"bytes"
 	"math"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/serf/serf"
 
 	"lictor/internal/foundation/retry"
 )
@@ -15,7 +17,7 @@ const (
 	// pendingLeavePings limits the pings in each probe interval. A ping carries broadcasts, which are lost if the member is dead.
 	pendingLeavePings = 3
 	// pendingLeaveRounds is the number of gossip intervals in which a failure spreads before the request is repeated. A prune blocks
-	// serf for several seconds on an agent that has not heard of the failure.
+	// serf for several seconds on a Consul agent that has not heard of the failure.
 	pendingLeaveRounds = 10
 )
 
@@ -30,6 +32,7 @@ type pendingLeaves struct {
 
 type pendingLeave struct {
 	prune   bool
+	intent  []byte    // the message that another agent broadcast, or nil for an operator's request to this agent
 	clock   uint64    // serf's Lamport time at the request
 	expires time.Time // applies until the failure is noticed
 	due     time.Time // zero until the failure is noticed
@@ -54,16 +57,25 @@ func (p *Pool) RememberForceLeave(name string, prune bool) {
 	}
 }
 
-// postponePrune reports whether it has remembered another server's prune of a member that still counts as alive here, on which serf
-// would block. It does nothing in the LAN pool, where thousands of agents could repeat the request.
-func (p *Pool) postponePrune(name string, clock uint64) bool {
-	if p.cfg.Kind == LAN || name == p.cfg.memberName() {
+// postponePrune reports whether a received prune must be withheld from serf, because its member is alive or leaving here. Serf would
+// block for several seconds, and then erase the member even if it is running. The intent is delivered once the member has failed or
+// left, and is dropped like an operator's request. The caller may reuse intent.
+func (p *Pool) postponePrune(name string, clock uint64, intent []byte) bool {
+	s, err := p.running()
+	if err != nil {
 		return false
 	}
-	if m, known := p.Member(name); !known || (m.Status != StatusAlive && m.Status != StatusLeaving) {
+	if name == p.cfg.memberName() && s.State() == serf.SerfAlive {
+		return false // serf refutes it
+	}
+	if m, _ := p.Member(name); m.Status != StatusAlive {
 		return false
 	}
-	return p.pendingLeaves.add(name, &pendingLeave{prune: true, clock: clock, expires: time.Now().Add(p.maxDetectionTime())})
+	request := &pendingLeave{prune: true, intent: bytes.Clone(intent), clock: clock, expires: time.Now().Add(p.maxDetectionTime())}
+	if !p.pendingLeaves.add(name, request) {
+		p.log.Debug("dropped a prune of a live member: too many force-leave requests are pending", "member", name)
+	}
+	return true
 }
 
 // maxDetectionTime is the time for two of memberlist's slowest probes and its longest suspicion.
@@ -73,16 +85,21 @@ func (p *Pool) maxDetectionTime() time.Duration {
 	return time.Duration((float64(2*c.AwarenessMaxMultiplier) + suspicion) * float64(c.ProbeInterval))
 }
 
-// add reports false if the table is full.
+// add reports false if the table is full. Of two requests for a member, it retains the one with the later Lamport time.
 func (l *pendingLeaves) add(name string, request *pendingLeave) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if earlier := l.byName[name]; earlier != nil {
-		request.prune = request.prune || earlier.prune
-	} else if len(l.byName) >= maxPendingLeaves {
+	switch earlier := l.byName[name]; {
+	case earlier == nil && len(l.byName) >= maxPendingLeaves:
 		return false
+	case earlier == nil:
+		l.byName[name] = request
+	case earlier.clock > request.clock:
+		earlier.prune = earlier.prune || request.prune
+	default:
+		request.prune = request.prune || earlier.prune
+		l.byName[name] = request
 	}
-	l.byName[name] = request
 	retry.Wake(l.added)
 	return true
 }
@@ -108,15 +125,15 @@ func (l *pendingLeaves) observe(e Event) {
 	}
 }
 
-// take removes the expired and the due requests. It returns the prune flags of the due ones by name, and the names of the others.
-func (l *pendingLeaves) take() (due map[string]bool, waiting []string) {
+// take removes the expired and the due requests. It returns the due ones by name, and the names of the others.
+func (l *pendingLeaves) take() (due map[string]*pendingLeave, waiting []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	due, now := map[string]bool{}, time.Now()
+	due, now := map[string]*pendingLeave{}, time.Now()
 	for name, request := range l.byName { // in random order, so that each member is pinged sometimes
 		switch noticed := !request.due.IsZero(); {
 		case noticed && now.After(request.due):
-			due[name] = request.prune
+			due[name] = request
 			delete(l.byName, name)
 		case !noticed && now.After(request.expires):
 			delete(l.byName, name)
@@ -131,8 +148,8 @@ func (l *pendingLeaves) take() (due map[string]bool, waiting []string) {
 func (p *Pool) runPendingLeaves(in *instance) {
 	for in.ctx.Err() == nil {
 		due, waiting := p.pendingLeaves.take()
-		for name, prune := range due {
-			in.tasks.Go(func() { p.repeatForceLeave(in.ctx, name, prune) })
+		for name, request := range due {
+			in.tasks.Go(func() { p.repeatForceLeave(in, name, request) })
 		}
 		if len(waiting) == 0 {
 			select {
@@ -154,10 +171,16 @@ func (p *Pool) runPendingLeaves(in *instance) {
 	}
 }
 
-func (p *Pool) repeatForceLeave(ctx context.Context, name string, prune bool) {
-	if m, _ := p.Member(name); m.Status == StatusFailed || (m.Status == StatusLeft && prune) {
-		p.log.Info("repeating a force-leave that arrived before the member's failure was noticed", "member", name, "prune", prune)
-		if err := p.ForceLeave(ctx, name, prune); err != nil && ctx.Err() == nil {
+// repeatForceLeave executes a request that is due. Another agent's intent goes to serf unchanged: with a new Lamport time, it would
+// override a refutation, and each agent that had postponed it would start a broadcast of its own.
+func (p *Pool) repeatForceLeave(in *instance, name string, request *pendingLeave) {
+	if request.intent != nil {
+		in.conf.MemberlistConfig.Delegate.NotifyMsg(request.intent)
+		return
+	}
+	if m, _ := p.Member(name); m.Status == StatusFailed || (m.Status == StatusLeft && request.prune) {
+		p.log.Info("repeating a force-leave that arrived before the member's failure was noticed", "member", name, "prune", request.prune)
+		if err := p.ForceLeave(in.ctx, name, request.prune); err != nil && in.ctx.Err() == nil {
 			p.log.Warn("failed to repeat force-leave", "member", name, "error", err)
 		}
 	}
