@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// maxPendingLeaves limits pendingLeaves. Further requests are not remembered.
+	// maxPendingLeaves limits pendingLeaves. Further requests are not remembered, and further prunes from other agents are dropped.
 	maxPendingLeaves = 4096
 	// pendingLeavePings limits the pings in each probe interval. A ping carries broadcasts, which are lost if the member is dead.
 	pendingLeavePings = 3
 	// pendingLeaveRounds is the number of gossip intervals in which a failure spreads before the request is repeated. A prune blocks
-	// serf for several seconds on a Consul agent that has not heard of the failure.
+	// serf for several seconds on an agent of Consul or 0.12.0 that has not heard of the failure.
 	pendingLeaveRounds = 10
 )
 
@@ -59,7 +59,7 @@ func (p *Pool) RememberForceLeave(name string, prune bool) {
 
 // postponePrune reports whether a received prune must be withheld from serf, because its member is alive or leaving here. Serf would
 // block for several seconds, and then erase the member even if it is running. The intent is delivered once the member has failed or
-// left, and is dropped like an operator's request. The caller may reuse intent.
+// left, unless it is dropped for a reason that RememberForceLeave lists. The caller may reuse intent.
 func (p *Pool) postponePrune(name string, clock uint64, intent []byte) bool {
 	s, err := p.running()
 	if err != nil {
@@ -171,14 +171,15 @@ func (p *Pool) runPendingLeaves(in *instance) {
 	}
 }
 
-// repeatForceLeave executes a request that is due. Another agent's intent goes to serf unchanged: with a new Lamport time, it would
-// override a refutation, and each agent that had postponed it would start a broadcast of its own.
+// repeatForceLeave executes a request that is due. Another agent's intent is received again, so that serf can compare its Lamport time
+// with that of a refutation. A later leave intent also makes serf ignore it, so a member that is still listed as left is pruned again.
 func (p *Pool) repeatForceLeave(in *instance, name string, request *pendingLeave) {
 	if request.intent != nil {
+		p.log.Debug("applying a prune that arrived while the member was alive", "member", name)
 		in.conf.MemberlistConfig.Delegate.NotifyMsg(request.intent)
-		return
 	}
-	if m, _ := p.Member(name); m.Status == StatusFailed || (m.Status == StatusLeft && request.prune) {
+	m, _ := p.Member(name)
+	if (m.Status == StatusFailed && request.intent == nil) || (m.Status == StatusLeft && request.prune) {
 		p.log.Info("repeating a force-leave that arrived before the member's failure was noticed", "member", name, "prune", request.prune)
 		if err := p.ForceLeave(in.ctx, name, request.prune); err != nil && in.ctx.Err() == nil {
 			p.log.Warn("failed to repeat force-leave", "member", name, "error", err)

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/serf/serf"
 )
 
-// Serf sleeps with its member lock held when it prunes a live member. That stops fake time, so these tests fail by hanging.
+// Serf sleeps with its member lock held when it prunes a live member. That stops fake time, so a failing test may hang.
 
 // nextPrune encodes the intent that the first pool would broadcast now to prune a member.
 func (s *sim) nextPrune(name string) []byte {
@@ -95,6 +95,27 @@ func TestOlderPruneDoesNotReplaceANewerOne(t *testing.T) {
 		s.kill(2)
 		s.deliver(s.pools[0], s.nextPrune(name))
 		s.deliver(s.pools[0], refuted)
+		s.expectSettled(name, StatusNone)
+	})
+}
+
+func TestLaterForceLeaveDoesNotCancelAPrune(t *testing.T) {
+	inBothPools(t, func(s *sim, name string, _ func(*Config)) {
+		s.kill(2)
+		s.deliver(s.pools[0], s.nextPrune(name))
+		if err := s.pools[1].ForceLeave(s.t.Context(), name, false); err != nil {
+			s.t.Fatal(err)
+		}
+		s.expectSettled(name, StatusNone)
+	})
+}
+
+func TestSimultaneousPrunesTakeEffect(t *testing.T) {
+	inBothPools(t, func(s *sim, name string, _ func(*Config)) {
+		s.kill(2)
+		other := s.nextPrune(name)
+		s.operatorForceLeave(name, true)
+		s.deliver(s.pools[0], other)
 		s.expectSettled(name, StatusNone)
 	})
 }
