@@ -14,7 +14,8 @@ func (s *sim) formPool(n int, configure func(*Config)) {
 	for i := 2; i <= n; i++ {
 		s.join(s.start(i, configure), 1)
 	}
-	s.until(time.Minute, "the pool has formed", all(s.pools, func(p *Pool) bool { return alive(p) == n }))
+	// A member that misses a join learns of it in a push/pull, which a WAN pool does once a minute.
+	s.until(5*time.Minute, "the pool has formed", all(s.pools, func(p *Pool) bool { return alive(p) == n }))
 	time.Sleep(10 * time.Second)
 }
 
