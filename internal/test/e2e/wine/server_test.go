@@ -72,10 +72,26 @@ func (s *server) write(t *testing.T, key, value string) {
 	proccluster.Must(t, s.process.Await(timeout, func() error { return s.Put(key, value) }))
 }
 
-// snapshot makes the leader take a Raft snapshot and truncate its log.
+// snapshot makes this server take a Raft snapshot and truncate its log. A follower does not forward the request.
 func (s *server) snapshot(t *testing.T) {
 	t.Helper()
 	proccluster.Must(t, s.process.Await(timeout, func() error { return s.Call(http.MethodGet, "/v1/snapshot", nil, nil) }))
+}
+
+// installedSnapshots counts the snapshots that this server has received from a leader.
+func (s *server) installedSnapshots() int {
+	return strings.Count(s.process.Log(), "Installed remote snapshot")
+}
+
+// expectSnapshotAfter waits until this server has received more than count snapshots. Raft logs each after it has restored the keys.
+func (s *server) expectSnapshotAfter(t *testing.T, count int) {
+	t.Helper()
+	proccluster.Must(t, s.process.Await(timeout, func() error {
+		if s.installedSnapshots() <= count {
+			return fmt.Errorf("%s did not catch up from a snapshot", s.name)
+		}
+		return nil
+	}))
 }
 
 // awaitLeader returns the leader once all servers are voters.
@@ -181,12 +197,15 @@ func testKills(t *testing.T, w prefix) {
 		leader := awaitLeader(t, servers...)
 		leader.process.Kill()
 		load.awaitProgress(t)
-		servers[(slices.Index(servers, leader)+1)%len(servers)].snapshot(t)
+		for _, s := range servers {
+			if s != leader { // either survivor may lead
+				s.snapshot(t)
+			}
+		}
+		before := leader.installedSnapshots()
 		leader.restart(t)
 		leader.expectKeys(t, load.keys())
-	}
-	if !slices.ContainsFunc(servers, func(s *server) bool { return strings.Contains(s.process.Log(), "Installed remote snapshot") }) {
-		t.Error("no server caught up from a snapshot")
+		leader.expectSnapshotAfter(t, before)
 	}
 
 	load.awaitProgress(t)
