@@ -11,6 +11,7 @@ import (
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/entryfile"
+	"lictor/internal/apiclient"
 	"lictor/internal/test/kit/tier"
 )
 
@@ -59,12 +60,16 @@ func (a *realAgent) lictor(args ...string) (code int, out, errOut string) {
 	return code, stdout.String(), stderr.String()
 }
 
-// waitForLeader waits until a leader has registered the agent's serfHealth check. Anti-entropy can register the node earlier.
+// waitForLeader waits until the agent, a sole server, reports a leader. By then it has initialized the cluster and registered itself.
 func (a *realAgent) waitForLeader() *realAgent {
 	a.t.Helper()
+	client, err := apiclient.New(apiclient.Config{Address: a.HTTPAddrs()[0].String()})
+	if err != nil {
+		a.t.Fatal(err)
+	}
 	eventually(a.t, "the agent leads", func() bool {
-		_, out, _ := a.lictor("watch", "-type=checks")
-		return strings.Contains(out, "serfHealth")
+		leader, err := client.Leader(a.t.Context(), nil)
+		return err == nil && leader != ""
 	})
 	return a
 }

@@ -32,13 +32,18 @@ type Server struct {
 	logPath string
 }
 
-// Start runs a server until the test ends, and waits until it leads and has registered itself. Pass ACLs to enable them.
+// Start runs a server until the test ends, and waits until it has initialized the cluster. Pass ACLs to enable them.
 func Start(t testing.TB, hcl ...string) *Server {
 	t.Helper()
 	s := launch(t, hcl...)
 	Eventually(t, "the server registers itself", func() bool {
 		_, body := s.TryHTTP(ManagementToken, "GET", "/v1/health/service/consul", "")
 		return strings.Contains(body, "serfHealth")
+	})
+	// The leader registers itself before it stores the cluster ID, the autopilot configuration and the bootstrap entries.
+	Eventually(t, "the server reports itself as the leader", func() bool {
+		_, body := s.TryHTTP("", "GET", "/v1/status/leader", "")
+		return strings.Contains(body, s.Addr)
 	})
 	return s
 }
