@@ -15,9 +15,10 @@ func TestExec(t *testing.T) {
 	s := newRealAgent(t, oneServer+`disable_remote_exec = false service { name = "web" tags = ["blue"] }`).waitForLeader()
 	c := newRealAgent(t, fmt.Sprintf(`node_name = "c1" disable_remote_exec = false retry_join = [%q]`, s.lan))
 	newRealAgent(t, fmt.Sprintf(`node_name = "unwilling" retry_join = [%q]`, s.lan))
-	eventually(t, "all are members", func() bool {
-		_, out, _ := s.lictor("catalog", "nodes")
-		return strings.Contains(out, "\nc1 ") && strings.Contains(out, "unwilling")
+	// A session needs the serfHealth check. Anti-entropy can register a node before the leader adds that check.
+	eventually(t, "the leader has registered all members", func() bool {
+		_, out, _ := s.lictor("watch", "-type=checks")
+		return strings.Count(out, `"serfHealth"`) == 3
 	})
 	for _, x := range []struct {
 		args []string
