@@ -235,11 +235,19 @@ func TestLossyNodeStaysAlive(t *testing.T) {
 	})
 }
 
+// addOtherCluster adds a server that forms its own cluster, and waits until it advertises that cluster's ID.
+func (c *Cluster) addOtherCluster(name string) *Node {
+	c.Helper()
+	n := c.Add(name, true, "bootstrap_expect = 1", "retry_join = []")
+	c.Eventually("the other cluster has an ID", func() bool { return n.Get("/v1/status/leader") != `""` })
+	c.Sleep(time.Second) // a background task copies the ID to the gossip tags
+	return n
+}
+
 func TestOtherClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	Run(t, 1, 1, "", func(c *Cluster) {
-		other := c.Add("s9", true, "bootstrap_expect = 1", "retry_join = []")
-		c.Eventually("another cluster", other.IsLeader)
+		other := c.addOtherCluster("s9")
 		if a := other.Request("PUT", "/v1/agent/join/"+c.Node("s1").Addr, ""); a.OK() {
 			t.Errorf("two clusters have merged: %s", other.Get("/v1/agent/members"))
 		}

@@ -31,8 +31,7 @@ func TestBootstrappedServersDoNotMerge(t *testing.T) {
 func TestForeignLogIsRefused(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 0, `autopilot { server_stabilization_time = "1s" }`, func(c *Cluster) {
-		other := c.Add("s9", true, "bootstrap_expect = 1", "retry_join = []")
-		c.Eventually("another cluster", other.IsLeader)
+		other := c.addOtherCluster("s9")
 		other.Shutdown()
 		other.hcl = nil
 		other.Start()
