@@ -138,6 +138,8 @@ func (h *host) startAgents(cluster bool) {
 	if cluster {
 		h.must(h.makeLeader(h.agent))
 	}
+	// A new leader registers itself before it starts its tasks, which the baseline must include.
+	h.must(h.agent.Await(proccluster.Timeout, proccluster.True(h.agent.IsLeader)))
 }
 
 // makeLeader transfers the leadership to a server, and waits until that accepts a write.
