@@ -71,11 +71,19 @@ func (p *Pool) postponePrune(name string, clock uint64, intent []byte) bool {
 	if m, _ := p.Member(name); m.Status != StatusAlive {
 		return false
 	}
-	request := &pendingLeave{prune: true, intent: bytes.Clone(intent), clock: clock, expires: time.Now().Add(p.maxDetectionTime())}
+	limit := p.maxProbeDelay() + p.maxDetectionTime() // this agent may have missed the gossip about the failure
+	request := &pendingLeave{prune: true, intent: bytes.Clone(intent), clock: clock, expires: time.Now().Add(limit)}
 	if !p.pendingLeaves.add(name, request) {
 		p.log.Debug("dropped a prune of a live member: too many force-leave requests are pending", "member", name)
 	}
 	return true
+}
+
+// maxProbeDelay is the longest time until this agent probes a given member: two rounds, because memberlist shuffles each, at its
+// slowest pace.
+func (p *Pool) maxProbeDelay() time.Duration {
+	c := p.instance.Load().conf.MemberlistConfig
+	return time.Duration(2*p.NumMembers()*c.AwarenessMaxMultiplier) * c.ProbeInterval
 }
 
 // maxDetectionTime is the time for two of memberlist's slowest probes and its longest suspicion.

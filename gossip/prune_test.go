@@ -59,6 +59,25 @@ func TestPruneThatOvertakesTheFailureTakesEffect(t *testing.T) {
 	})
 }
 
+// Nobody is left to report the failures, so the first pool learns of each by its own probe, as after lost gossip.
+func TestPruneWaitsForTheAgentsOwnProbes(t *testing.T) {
+	const size = 16
+	for suffix, configure := range map[string]func(*Config){"": nil, ".dc1": wanServer("dc1", "")} {
+		t.Run("node"+suffix, func(t *testing.T) {
+			simulate(t, func(s *sim) {
+				s.formPool(size, configure)
+				for i := 2; i <= size; i++ {
+					s.kill(i)
+				}
+				for i := 2; i <= size; i++ {
+					s.deliver(s.pools[0], s.nextPrune("node"+strconv.Itoa(i)+suffix))
+				}
+				s.until(time.Hour, "the dead members are pruned", func() bool { return len(s.pools[0].Members()) == 1 })
+			})
+		})
+	}
+}
+
 // Serf's automatic rejoin sends no join intent, so no Lamport time shows that the prune is outdated.
 func TestLateCopyOfAPruneKeepsTheRestartedMember(t *testing.T) {
 	inBothPools(t, func(s *sim, name string, configure func(*Config)) {
