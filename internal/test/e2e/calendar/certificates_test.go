@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"regexp"
 	"sync/atomic"
@@ -33,8 +34,12 @@ type mixedCluster struct {
 // The enrolled client has an ingress and a mesh gateway. The latter gets a certificate only for HTTP exports, so there is also a peer.
 func (s *site) startMixed(servers int, jwtLifetime time.Duration) *mixedCluster {
 	grpc := object{"ports": object{"grpc_tls": 8503}, "addresses": object{"grpc_tls": "0.0.0.0"}}
+	// gRPC dates the response to a keepalive ping by the wall clock, and closes the connection if that has gone back. Unlike Envoy, a gateway
+	// of these tests does not reconnect, so its agent sends no ping.
+	withoutPings := maps.Clone(grpc)
+	withoutPings["performance"] = object{"grpc_keepalive_interval": "1h"}
 	c := &mixedCluster{issuer: s.newIssuer()}
-	c.cluster = s.startEnrolled(layout{servers: servers, clients: 1, serverSettings: c.issuer.serverSettings(), clientSettings: grpc})
+	c.cluster = s.startEnrolled(layout{servers: servers, clients: 1, serverSettings: c.issuer.serverSettings(), clientSettings: withoutPings})
 	c.layout.clientSettings = nil
 	c.enrolled, c.autoEncrypt, c.autoConfig = c.clients[0], c.addAutoEncryptClient(), c.addAutoConfigClient(c.issuer, jwtLifetime)
 	c.autoConfig.configure("token", object{"acl": object{"tokens": object{"agent": c.newAgentToken(c.autoConfig)}}})
