@@ -84,10 +84,12 @@ func (w prefix) read(name string) string {
 	return string(content)
 }
 
+// command runs a Wine program without address randomization. Debian's Wine has no preloader to reserve its fixed addresses, so a process
+// whose random heap covers one exits with "failed to map the shared user data".
 func (w prefix) command(name string, args ...string) proccluster.Command {
 	// The overrides skip the Mono and Gecko downloads and the desktop menu entries.
-	env := proccluster.Environ("WINEPREFIX="+string(w), "WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe=", "DISPLAY=")
-	return proccluster.Command{Path: name, Args: args, Env: env}
+	env := proccluster.Environ("WINEPREFIX="+string(w), "WINEDEBUG=-all,err+all", "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe=", "DISPLAY=")
+	return proccluster.Command{Path: "setarch", Args: append([]string{"--addr-no-randomize", name}, args...), Env: env}
 }
 
 func (w prefix) start(t *testing.T, args ...string) process {
