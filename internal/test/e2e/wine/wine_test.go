@@ -89,7 +89,7 @@ func (w prefix) read(name string) string {
 func (w prefix) command(name string, args ...string) proccluster.Command {
 	// The overrides skip the Mono and Gecko downloads and the desktop menu entries.
 	env := proccluster.Environ("WINEPREFIX="+string(w), "WINEDEBUG=-all,err+all", "WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe=", "DISPLAY=")
-	return proccluster.Command{Path: "setarch", Args: append([]string{"--addr-no-randomize", name}, args...), Env: env}
+	return proccluster.Command{Wrapper: []string{"setarch", "--addr-no-randomize"}, Path: name, Args: args, Env: env}
 }
 
 func (w prefix) start(t *testing.T, args ...string) process {
