@@ -1,4 +1,4 @@
-import type { Locator, Page } from '@playwright/test';
+import type { Locator, Page, Request } from '@playwright/test';
 import { Agent, rootToken } from './support/agent';
 import { audit, auditNarrow, expect, markup, test } from './support/fixtures';
 
@@ -147,6 +147,18 @@ test('after a 403, the page shows no error and stops asking until the token chan
   await expect.poll(() => statuses.slice(0, 4)).toEqual([403, 403, 200, 200]);
 });
 
+/** Returns a function that reports the largest number of requests for the servers that were pending at once. */
+function countPendingReads(page: Page) {
+  const pending = new Set<Request>();
+  let most = 0;
+  page.on('request', (request) => {
+    if (/\/v1\/(?!agent\/)/.test(request.url())) most = Math.max(most, pending.add(request).size);
+  });
+  page.on('response', (response) => pending.delete(response.request()));
+  page.on('requestfailed', (request) => pending.delete(request));
+  return () => most;
+}
+
 for (const [role, config] of [
   ['client', {}],
   ['server', { server: true, bootstrap_expect: 3 }],
@@ -160,6 +172,7 @@ for (const [role, config] of [
       encrypt: Buffer.alloc(32, 1).toString('base64'),
       acl: { enabled: true, default_policy: 'deny', tokens: { agent_recovery: 'recovery' } },
     });
+    const mostPending = countPendingReads(page);
     try {
       await open(`${outsider.url}/ui/dc1/overview`, 'recovery');
       await expect(problems(page)).toContainText('join_failed');
@@ -168,6 +181,8 @@ for (const [role, config] of [
       await expect(page.getByRole('main')).toContainText(new RegExp(`find the cause.Problems on wrong-key-${role}Cannot join`));
       await expect(problems(page)).not.toContainText('occurred');
       await audit(page, `problems-${role}`);
+      expect(await page.getByRole('main').textContent(), 'what needs no server').toMatch(/Heap on wrong-key-[a-z]+\d/);
+      if (role === 'client') expect(mostPending(), 'one of six connections stays free for the problems').toBeLessThan(6);
     } finally {
       await Promise.all([outsider.stop(), target.stop()]);
     }

@@ -1,3 +1,5 @@
+import type { APIError } from './APIError';
+
 // On HTTP/1.1 a browser opens six connections to a host for all of its windows, so a page holds at most one. Its stream or
 // its main query has it, or else one blocking query at a time. The other queries poll.
 
@@ -30,9 +32,10 @@ export async function holdForQuery<T>(signal: AbortSignal, run: (signal: AbortSi
 }
 
 // Without a leader, the agent holds many reads for seconds. Two connections stay free for the requests that report the outage.
-// Once the page shows it, the limit would only keep cards waiting for their error.
+// Once the page shows it, no card should wait for its error. The limit ends, unless the agent holds those requests too.
 const usualReads = 3;
 let maxReads = usualReads;
+let serversError: APIError | undefined;
 let reads = 0;
 const waiting = new Set<() => void>();
 
@@ -40,9 +43,10 @@ function wakeWaiting() {
   for (const wake of [...waiting]) wake();
 }
 
-/** Notes whether the page shows the banner of an outage. */
-export function setOutageShown(shown: boolean) {
-  maxReads = shown ? Infinity : usualReads;
+/** Notes whether the page shows the banner of an outage, and the agent's error if it reaches no server. */
+export function setOutageShown(shown: boolean, error?: APIError) {
+  maxReads = shown && !error ? Infinity : usualReads;
+  serversError = error;
   wakeWaiting();
 }
 
@@ -58,9 +62,12 @@ function awaitTurn(signal: AbortSignal) {
   });
 }
 
-/** Runs a read that does not block once fewer than maxReads are in flight. */
-export async function inTurn<T>(signal: AbortSignal, run: () => Promise<T>) {
-  while (reads >= maxReads && !signal.aborted) await awaitTurn(signal);
+/** Runs a read that does not block once fewer than maxReads are in flight. It does not wait for a turn to ask unreachable servers. */
+export async function inTurn<T>(signal: AbortSignal, needsServer: boolean, run: () => Promise<T>) {
+  while (reads >= maxReads && !signal.aborted) {
+    if (needsServer && serversError) throw serversError;
+    await awaitTurn(signal);
+  }
   reads++;
   try {
     return await run();

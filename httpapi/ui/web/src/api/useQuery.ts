@@ -73,7 +73,8 @@ export function useQuery<T>(
     const mayBlock = (index: number) => index > 0 && (main || !connectionHeld()) && !leaderless.peek();
     const follow = async (signal: AbortSignal) => {
       const readNow = () => read(url, optional, signal);
-      const readOnce = () => (urgent || main ? readNow() : inTurn(signal, readNow));
+      const needsServer = !url.startsWith('/v1/agent/');
+      const readOnce = () => (urgent || main ? readNow() : inTurn(signal, needsServer, readNow));
       for (let index = 0; !signal.aborted;) {
         const refresh = nextRefresh();
         const block = (held: AbortSignal) => read(url, optional, held, index);

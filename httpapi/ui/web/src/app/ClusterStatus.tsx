@@ -17,7 +17,7 @@ function describeOutage({ data, error, updated }: Query<string>, dc: string) {
       Run <code>lictor troubleshoot leader</code> in {dc} to find the cause.
     </>
   );
-  if (error && error.status >= 500) return { title: `The servers of ${dc} are unreachable`, age, advice };
+  if (error && error.status >= 500) return { title: `The servers of ${dc} are unreachable`, age, advice, error };
   if (data === '')
     return { title: `Datacenter ${dc} has no leader`, age: 'This page shows stale data, which may be out of date.', advice };
 }
@@ -41,7 +41,8 @@ export function ClusterStatus({ datacenters, problemsLink, children }: Props) {
     return () => void (leaderless.value = false);
   }, [noLeader]);
   const outageShown = outage !== undefined;
-  useLayoutEffect(() => setOutageShown(outageShown), [outageShown]);
+  const serversError = outage?.error;
+  useLayoutEffect(() => setOutageShown(outageShown, serversError), [outageShown, serversError]);
   const problemsNotice = problemsLink && <p class="notice critical problems">{problemsLink}</p>;
   if (unknown) {
     return (
