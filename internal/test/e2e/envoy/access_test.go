@@ -28,8 +28,15 @@ func TestDenyReplacesPathRuleOnOpenConnections(t *testing.T) {
 	forEach(t, destinations(), func(t *testing.T, d destination) {
 		s := startScene(t, options{}, d)
 		direct := s.native("other", s.services)
-		s.write("service-intentions", "api", object{"Sources": append(allowed(),
-			object{"Name": "other", "Permissions": []object{{"Action": "allow", "HTTP": object{"PathPrefix": "/"}}}})})
+		var replaced []string
+		if s.services["api"] == s.services["db"] {
+			// The gateway also replaces it for the first rule, possibly after the rule has begun to admit the caller.
+			replaced = []string{`^listener_manager\.total_filter_chains_draining$`}
+		}
+		s.awaitIncrease(s.services["api"].Envoy, func() {
+			s.write("service-intentions", "api", object{"Sources": append(allowed(),
+				object{"Name": "other", "Permissions": []object{{"Action": "allow", "HTTP": object{"PathPrefix": "/"}}}})})
+		}, replaced...)
 		awaitAllowed(t, direct, httpRequests())
 		open := connectAll(t, direct, httpRequests())
 		s.allow()
