@@ -62,10 +62,6 @@ func TestPeerThroughGatewaysFailsNoRequest(t *testing.T) {
 	p := startPeeringThroughGateways(t, peerOptions{production: true})
 	web := p.startWeb()
 	p.awaitStreamThroughGateways()
-	p.east.requireCounted(p.east.gateway, "tcp.mesh_gateway_local_peering_server.default.dc1.downstream_cx_total")
-	var stored struct{ PeerServerName string }
-	must(t, p.west.Call("GET", "/v1/peering/east", nil, &stored))
-	p.west.requireCounted(p.west.gateway, "tcp.mesh_gateway_remote_peering_servers."+stored.PeerServerName+".downstream_cx_total")
 	l := startLoad(t, web.dial, allProtocols()...)
 
 	for _, side := range []*peer{p.east, p.west} {
@@ -84,6 +80,11 @@ func TestPeerThroughGatewaysFailsNoRequest(t *testing.T) {
 		must(t, leader.WaitReady())
 		l.runFor(0)
 	}
+	// The first connection can precede these filter chains, and then reaches its cluster through the gateway's catch-all chain.
+	p.east.requireCounted(p.east.gateway, "tcp.mesh_gateway_local_peering_server.default.dc1.downstream_cx_total")
+	var stored struct{ PeerServerName string }
+	must(t, p.west.Call("GET", "/v1/peering/east", nil, &stored))
+	p.west.requireCounted(p.west.gateway, "tcp.mesh_gateway_remote_peering_servers."+stored.PeerServerName+".downstream_cx_total")
 
 	t.Log("both roots rotate")
 	const drains = `^listener_manager\.listener_(modified|in_place_updated)$`
