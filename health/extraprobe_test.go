@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,12 +19,16 @@ import (
 	"lictor/catalog"
 )
 
-// rarely is an interval so long that a check's first regular run does not fall into a test, unless the test calls RunNow.
-const rarely = catalog.Duration(1 << 62)
+// rarely is an interval much longer than any test.
+const rarely = catalog.Duration(24 * time.Hour)
+
+// afterTest delays a check's first regular run by at least a fifth of rarely, unless the test calls RunNow. Without it, that run can
+// come at any time of the first interval.
+var afterTest = Resume{Within: time.Duration(rarely)}
 
 // newCheck returns a check that asks for an extra probe.
 func newCheck(id string, j *recorder) Check {
-	return Check{ID: id, ServiceID: "web", ExtraProbe: true, Report: j.report, Definition: &catalog.CheckDefinition{Interval: rarely}}
+	return Check{ID: id, ServiceID: "web", ExtraProbe: true, Resume: afterTest, Report: j.report, Definition: &catalog.CheckDefinition{Interval: rarely}}
 }
 
 func TestExtraProbePasses(t *testing.T) {
@@ -64,7 +69,7 @@ func TestWhichChecksGetExtraProbe(t *testing.T) {
 				s := New(Config{HoldProbes: true})
 				defer s.Stop()
 				tt.def.Interval = rarely
-				if err := s.Add(Check{ID: "c", Definition: &tt.def, Status: tt.status, ExtraProbe: true}); err != nil {
+				if err := s.Add(Check{ID: "c", Definition: &tt.def, Status: tt.status, ExtraProbe: true, Resume: afterTest}); err != nil {
 					t.Fatal(err)
 				}
 				var probed atomic.Bool
@@ -181,7 +186,8 @@ func TestRegularRunBesideHangingExtraProbe(t *testing.T) {
 	defer s.Stop()
 	statuses := make(chan string, 2)
 	d := &catalog.CheckDefinition{HTTP: server.URL, Interval: rarely, Timeout: catalog.Duration(time.Hour)}
-	if err := s.Add(Check{ID: "c", Definition: d, ExtraProbe: true, Report: func(status, _ string) { statuses <- status }}); err != nil {
+	report := func(status, _ string) { statuses <- status }
+	if err := s.Add(Check{ID: "c", Definition: d, ExtraProbe: true, Resume: afterTest, Report: report}); err != nil {
 		t.Fatal(err)
 	}
 	<-hanging
@@ -296,9 +302,11 @@ func TestExtraProbesWaitOrAreSkipped(t *testing.T) {
 	// The probes are due within the first second, so slots that become free after 4.9 s are used again, and after 6 s are not.
 	for delay, want := range map[time.Duration]int{100 * time.Millisecond: 2000, 4900 * time.Millisecond: 128, 6 * time.Second: 64} {
 		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
 			target, passed := registerMany(t, delay)
 			if target.peak != 64 || len(target.dials) != want || passed != want {
 				t.Errorf("probes of %s: %d at once, %d in all, %d passed; want 64 and %d", delay, target.peak, len(target.dials), passed, want)
+				t.Logf("the last probe started after %s", slices.MaxFunc(append(target.dials, start), time.Time.Compare).Sub(start))
 			}
 		})
 	}
