@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"lictor/agent/config"
+	"lictor/internal/test/kit/ready"
 	"lictor/internal/test/kit/testport"
 	"lictor/internal/test/kit/tier"
 )
@@ -93,7 +94,7 @@ func newTestAgent(t testing.TB, hcl ...string) (*testAgent, error) {
 	return s, err
 }
 
-// start runs a single server with additional HCL until the test ends. It waits for leadership.
+// start runs a single server with additional HCL until the test ends. It waits until the server is ready.
 func start(t testing.TB, dir string, hcl ...string) *testAgent {
 	t.Helper()
 	s, err := newTestAgent(t, append([]string{serverHCL(t, dir)}, hcl...)...)
@@ -113,9 +114,7 @@ func start(t testing.TB, dir string, hcl ...string) *testAgent {
 			t.Logf("agent log:\n%s", s.log)
 		}
 	})
-	s.eventually("the node is in the catalog", func() bool {
-		return strings.Contains(s.get("/v1/catalog/nodes"), `"Node":"n1"`) && s.get("/v1/status/leader") != `""`
-	})
+	ready.Wait(t, s.Handler())
 	return s
 }
 

@@ -17,6 +17,7 @@ import (
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/test/kit/proccluster"
+	"lictor/internal/test/kit/ready"
 	"lictor/internal/test/kit/tier"
 )
 
@@ -84,6 +85,7 @@ func (h *enrolledHost) create(flags string) *agent.Agent {
 	proccluster.Must(h.t, err)
 	proccluster.Must(h.t, a.Start())
 	h.t.Cleanup(func() { a.Stop() })
+	ready.Wait(h.t, a.Handler())
 	h.await("cluster status -format=json", "HTTPSPort")
 	return a
 }

@@ -11,6 +11,7 @@ import (
 
 	"lictor/agent"
 	"lictor/agent/config"
+	"lictor/internal/test/kit/ready"
 	"lictor/internal/test/kit/tier"
 )
 
@@ -33,7 +34,7 @@ func newRunningCluster(t *testing.T, flags ...string) *runningCluster {
 	return c
 }
 
-// start starts the server with an empty data directory.
+// start starts the server with an empty data directory, and waits until it is ready.
 func (c *runningCluster) start() {
 	c.t.Helper()
 	c.copyFiles()
@@ -50,6 +51,7 @@ func (c *runningCluster) start() {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	ready.Wait(c.t, c.agent.Handler())
 }
 
 func (c *runningCluster) copyFiles() {

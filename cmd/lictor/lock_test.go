@@ -25,6 +25,7 @@ import (
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/foundation/kvlock"
 	"lictor/internal/test/kit/firstwrite"
+	"lictor/internal/test/kit/ready"
 	"lictor/internal/test/kit/testport"
 	"lictor/internal/test/kit/tier"
 )
@@ -66,10 +67,7 @@ func startAgent(t *testing.T) (string, *api.Client) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the agent is in the catalog and can have sessions", func() bool {
-		checks, _, err := cl.Health().Node("n1", nil)
-		return err == nil && len(checks) > 0
-	})
+	ready.Wait(t, a.Handler())
 	return settings.Address, cl
 }
 

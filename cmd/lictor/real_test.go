@@ -11,7 +11,7 @@ import (
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/entryfile"
-	"lictor/internal/apiclient"
+	"lictor/internal/test/kit/ready"
 	"lictor/internal/test/kit/tier"
 )
 
@@ -23,7 +23,7 @@ type realAgent struct {
 	wan string // Serf WAN address; servers only
 }
 
-// newRealAgent runs an agent on free ports, with extra HCL configuration, until the test ends.
+// newRealAgent runs an agent on free ports, with extra HCL configuration, until the test ends. It waits until a sole server is ready.
 func newRealAgent(t *testing.T, hcl string) *realAgent {
 	t.Helper()
 	tier.Slow(t)
@@ -44,6 +44,9 @@ func newRealAgent(t *testing.T, hcl string) *realAgent {
 			t.Errorf("stop: %v", err)
 		}
 	})
+	if a.Cfg.Server.Bootstrap {
+		ready.Wait(t, a.Handler())
+	}
 	return &realAgent{a, t, fmt.Sprintf("127.0.0.1:%d", ports[2].(int)), fmt.Sprintf("127.0.0.1:%d", ports[3].(int))}
 }
 
@@ -63,13 +66,6 @@ func (a *realAgent) lictor(args ...string) (code int, out, errOut string) {
 // waitForLeader waits until the agent, a sole server, reports a leader. By then it has initialized the cluster and registered itself.
 func (a *realAgent) waitForLeader() *realAgent {
 	a.t.Helper()
-	client, err := apiclient.New(apiclient.Config{Address: a.HTTPAddrs()[0].String()})
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	eventually(a.t, "the agent leads", func() bool {
-		leader, err := client.Leader(a.t.Context(), nil)
-		return err == nil && leader != ""
-	})
+	ready.Wait(a.t, a.Handler())
 	return a
 }

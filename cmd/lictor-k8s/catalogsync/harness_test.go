@@ -74,7 +74,7 @@ func newWorld(t testing.TB) *world {
 	w.address = agent.Addr("http")
 	w.admin, err = apiclient.New(apiclient.Config{Address: w.address, Token: rootToken})
 	must(t, err)
-	must(t, agent.Await(proccluster.Timeout, func() error { return agent.Call("GET", "/v1/acl/token/self", nil, nil) }))
+	must(t, agent.WaitReady())
 	w.grant("")
 	return w
 }

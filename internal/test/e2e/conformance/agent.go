@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"lictor/internal/test/kit/proccluster"
+	"lictor/internal/test/kit/ready"
 )
 
 // Agent is one process of the binary under test, or a running agent named by -addr.
@@ -162,9 +163,10 @@ func (a *Agent) stop(sig syscall.Signal) { _, _ = a.process.StopWith(sig, 15*tim
 
 var plain = &http.Client{Timeout: 5 * time.Second}
 
-func (a *Agent) get(path string, into any) error {
-	api := proccluster.API{URL: "http://" + a.httpAddr(), Token: a.Token, HTTP: plain}
-	return api.Call("GET", path, nil, into)
+func (a *Agent) get(path string, into any) error { return a.api().Call("GET", path, nil, into) }
+
+func (a *Agent) api() *proccluster.API {
+	return &proccluster.API{URL: "http://" + a.httpAddr(), Token: a.Token, HTTP: plain}
 }
 
 // waitReady waits for a leader and for the agent's own node in the catalog.
@@ -177,9 +179,8 @@ func (a *Agent) waitReady(limit time.Duration) error {
 		}
 	}
 	err := a.process.Await(limit, proccluster.Every(interval, func() error {
-		var leader any
-		if err := a.get("/v1/status/leader", &leader); err != nil || leader == "" {
-			return cmp.Or(err, errors.New("there is no leader"))
+		if err := ready.Check(a.api().Body); err != nil {
+			return err
 		}
 		if err := a.get("/v1/catalog/node/"+a.Name, &node); err != nil || node.Node.Node != a.Name {
 			return cmp.Or(err, errors.New("the node is not in the catalog"))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/internal/test/kit/proccluster"
+	"lictor/internal/test/kit/ready"
 )
 
 // outboundPort is the port of a transparent proxy's listener. No agent may get it, because the normalizer would replace it.
@@ -49,7 +50,7 @@ func openAgent(bin, name, dir, token string) (agent, error) {
 	return agent{a}, nil
 }
 
-// ready waits for HTTP, briefly for the gRPC port, then for the node's registration and the CA.
+// ready waits for HTTP, briefly for the gRPC port, then for a leader, the node's registration and the CA.
 func (a agent) ready(ctx context.Context) error {
 	if err := a.awaitText(ctx, "/v1/status/leader", ""); err != nil {
 		return err
@@ -62,6 +63,9 @@ func (a agent) ready(ctx context.Context) error {
 		return conn.Close()
 	})
 	if err != nil {
+		return err
+	}
+	if err := a.Await(30*time.Second, func() error { return ready.Check(a.Body) }); err != nil {
 		return err
 	}
 	if err := a.awaitText(ctx, "/v1/catalog/nodes", a.Name); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"lictor/agent"
 	"lictor/agent/config"
+	"lictor/internal/test/kit/ready"
 	"lictor/internal/test/kit/testport"
 	"lictor/internal/test/kit/tier"
 )
@@ -51,7 +52,7 @@ func startServer(t *testing.T, hcl string) *server {
 		}
 	})
 	s := &server{t: t, address: a.HTTPAddrs()[0].String(), gossip: fmt.Sprintf("127.0.0.1:%d", ports["serf_lan"])}
-	s.await(request{method: "GET", target: "/v1/connect/ca/roots"}, "RootCert")
+	ready.Wait(t, a.Handler())
 	return s
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"lictor/agent"
 	"lictor/agent/config"
+	"lictor/internal/test/kit/ready"
 	"lictor/internal/test/kit/testport"
 	"lictor/internal/test/kit/tier"
 )
@@ -36,15 +37,7 @@ type Server struct {
 func Start(t testing.TB, hcl ...string) *Server {
 	t.Helper()
 	s := launch(t, hcl...)
-	Eventually(t, "the server registers itself", func() bool {
-		_, body := s.TryHTTP(ManagementToken, "GET", "/v1/health/service/consul", "")
-		return strings.Contains(body, "serfHealth")
-	})
-	// The leader registers itself before it stores the cluster ID, the autopilot configuration and the bootstrap entries.
-	Eventually(t, "the server reports itself as the leader", func() bool {
-		_, body := s.TryHTTP("", "GET", "/v1/status/leader", "")
-		return strings.Contains(body, s.Addr)
-	})
+	ready.Wait(t, s.Agent.Handler())
 	return s
 }
 

@@ -19,6 +19,7 @@ import (
 	"lictor/agent"
 	"lictor/agent/config"
 	"lictor/internal/test/kit/fakenet"
+	"lictor/internal/test/kit/ready"
 	"lictor/internal/test/kit/tier"
 )
 
@@ -207,7 +208,7 @@ func (c *Cluster) WaitStable() {
 			}
 		}
 		leader := c.leader()
-		return leader != nil && leader.Get("/v1/status/leader") != `""`
+		return leader != nil && ready.Check(ready.InProcess(c, leader.Handler())) == nil
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"lictor/internal/test/kit/ready"
 	"lictor/internal/test/kit/testport"
 )
 
@@ -153,10 +154,13 @@ func (a *Agent) WriteConfig() error {
 		os.WriteFile(filepath.Join(a.WorkDir, "agent.hcl"), []byte(a.HCL), 0o600))
 }
 
-// WaitReady waits until the agent reaches a leader and its node is alive in the catalog. It writes nothing. With ACLs, Token needs
+// WaitReady waits until ready.Check passes and the agent's node is alive in the catalog. It writes nothing. With ACLs, Token needs
 // read access to the node.
 func (a *Agent) WaitReady() error {
 	return a.Await(Timeout, func() error {
+		if err := ready.Check(a.Body); err != nil {
+			return err
+		}
 		var checks []struct{ CheckID, Status string }
 		if err := a.Call("GET", "/v1/health/node/"+a.Name+"?consistent", nil, &checks); err != nil {
 			return err

@@ -120,3 +120,9 @@ func (c *API) Get(key string) (value string, err error) {
 	err = c.Call("GET", "/v1/kv/"+key+"?raw", nil, &value)
 	return value, err
 }
+
+// Body returns the response body of a GET request. It is a ready.Getter.
+func (c *API) Body(path string) (string, error) {
+	r, err := c.Do(context.Background(), http.MethodGet, path, "")
+	return r.Body, err
+}

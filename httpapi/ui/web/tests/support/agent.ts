@@ -115,7 +115,9 @@ export class Agent {
     return this.child.pid;
   }
 
+  /** Waits until a leader has initialized the cluster, as `kit/ready` does, and the catalog has this many nodes. */
   async waitForNodes(count: number) {
+    await expect(async () => expect(await this.api('GET', '/v1/status/leader')).not.toBe('')).toPass({ timeout: 60_000 });
     await expect(async () => expect(await this.api('GET', '/v1/catalog/nodes')).toHaveLength(count)).toPass({ timeout: 60_000 });
   }
 
