@@ -188,6 +188,7 @@ func TestLongNames(t *testing.T) {
 
 // Truncated responses, mostly from the cache, spread evenly over all instances.
 func TestLoadIsSpreadOverInstances(t *testing.T) {
+	tier.Long(t)
 	s := testServer(t, largeService(40, 0, false), func(s *Settings) { s.UDPAnswerLimit, s.NodeMetaTXT = 3, false })
 	packet, _ := question("big.service.consul", "SRV").Pack()
 	counts := map[string]int{}
@@ -221,14 +222,18 @@ func TestLoadIsSpreadOverInstances(t *testing.T) {
 
 // A million nonexistent names neither exceed the cache limits nor evict a positive entry.
 func TestNegativeCacheIsBounded(t *testing.T) {
+	floodNegativeCache(t, 50_000)
+	t.Run("a million", func(t *testing.T) {
+		tier.Slow(t)
+		floodNegativeCache(t, 1_000_000)
+	})
+}
+
+func floodNegativeCache(t *testing.T, names int) {
 	synctest.Test(t, func(t *testing.T) { // no entry expires
 		s := testServer(t, largeService(5, 0, false), nil)
 		known, _ := question("big.service.consul", "A").Pack()
 		s.respond(context.Background(), known, false)
-		names := 1_000_000
-		if testing.Short() {
-			names = 50_000
-		}
 		packet, _ := question("aaaaaaaa.service.consul", "A").Pack()
 		for i := range names {
 			copy(packet[13:21], fmt.Sprintf("%08x", i))

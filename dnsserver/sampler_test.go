@@ -211,6 +211,7 @@ func TestLargeServiceTruncationAndCost(t *testing.T) {
 }
 
 func TestBurstSpreadsOverLargeService(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		a := newClientAgent(t, view.Config{}, 0)
 		for n := range 1000 {

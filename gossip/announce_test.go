@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"fmt"
+	"lictor/internal/test/kit/tier"
 	"testing"
 	"time"
 )
@@ -36,8 +37,8 @@ func cutOver(s *sim, clients int) {
 func TestCutoverReachesEveryClient(t *testing.T) {
 	for _, row := range []struct{ clients, runs int }{{2, 30}, {3, 10}, {60, 1}} {
 		t.Run(fmt.Sprint(row.clients, " clients"), func(t *testing.T) {
-			if row.clients > 10 && testing.Short() {
-				t.Skip("starts a fleet")
+			if row.clients > 10 {
+				tier.Slow(t)
 			}
 			for range row.runs {
 				simulate(t, func(s *sim) { cutOver(s, row.clients) })

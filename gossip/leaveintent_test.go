@@ -102,7 +102,7 @@ func (c leaveScenario) run(t *testing.T, leave func(*Pool) error) *leaveResult {
 }
 
 func TestLeaveIsQuickAndNoFailureDespiteLoss(t *testing.T) {
-	tier.Slow(t)
+	tier.Long(t)
 	for _, c := range []struct {
 		leaveScenario
 		limit       time.Duration

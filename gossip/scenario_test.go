@@ -184,9 +184,24 @@ func TestAllRestartAtOnce(t *testing.T) {
 	})
 }
 
+// A probe whose packets are lost is repeated over TCP.
+func TestMemberWithoutUDPStaysAlive(t *testing.T) {
+	simulate(t, func(s *sim) {
+		a, b := s.start(1, nil), s.start(2, nil)
+		s.join(b, 1)
+		s.net.BlockUDP(simHost(1), simHost(2))
+		for range 120 {
+			time.Sleep(time.Second)
+			if alive(a) != 2 || alive(b) != 2 {
+				s.t.Fatal("a member was declared failed")
+			}
+		}
+	})
+}
+
 // A member with 30% packet loss in each direction for ten minutes is never declared failed.
 func TestLossyMemberIsNotDeclaredFailed(t *testing.T) {
-	tier.Slow(t)
+	tier.Long(t)
 	for _, n := range []int{3, 10} {
 		simulate(t, func(s *sim) {
 			s.cluster(n, nil)

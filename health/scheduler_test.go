@@ -13,6 +13,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/foundation/retry"
+	"lictor/internal/test/kit/tier"
 )
 
 // probeFunc adapts a function to the prober interface.
@@ -79,12 +80,12 @@ func TestRunsAtIntervals(t *testing.T) {
 }
 
 func TestFirstRunsAreStaggered(t *testing.T) {
+	tenths := map[time.Duration]int{}
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{})
 		defer s.Stop()
 		start := time.Now()
 		var mu sync.Mutex
-		tenths := map[time.Duration]int{}
 		d := &catalog.CheckDefinition{Interval: catalog.Duration(10 * time.Second)}
 		for i := range 1000 {
 			run(t, s, Check{ID: fmt.Sprint(i), Definition: d}, func(context.Context) result {
@@ -101,12 +102,17 @@ func TestFirstRunsAreStaggered(t *testing.T) {
 		total := 0
 		for i := range time.Duration(10) {
 			total += tenths[i]
+		}
+		if total != 1000 || len(tenths) == 1 {
+			t.Errorf("%d of 1000 checks ran in the first interval, in %d of its seconds", total, len(tenths))
+		}
+	})
+	t.Run("evenly", func(t *testing.T) {
+		tier.Long(t)
+		for i := range time.Duration(10) {
 			if n := tenths[i]; n < 50 || n > 150 {
 				t.Errorf("%d of 1000 checks ran in second %d, want about 100", n, i)
 			}
-		}
-		if total != 1000 {
-			t.Errorf("%d of 1000 checks ran in the first interval", total)
 		}
 	})
 }

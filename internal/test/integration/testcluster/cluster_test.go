@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"fmt"
+	"lictor/internal/test/kit/tier"
 	"net/http"
 	"slices"
 	"strconv"
@@ -219,6 +220,7 @@ func TestGrowAndShrink(t *testing.T) {
 }
 
 func TestLossyNodeStaysAlive(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Run(t, 3, 2, "", func(c *Cluster) {
 		c.Net.Loss(c.Node("c2").Addr, 0.3)
