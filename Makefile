@@ -42,7 +42,7 @@ mesh: build ## run a canary release through built-in proxies on loopback
 # Many tests wait for timers, so more packages run at once than there are cores.
 PACKAGES_AT_ONCE = -p $$(($$(getconf _NPROCESSORS_ONLN) + 2))
 # Naming the slowest packages first lets the others run beside them.
-ALL_PACKAGES := ./internal/test/integration/testcluster ./raftstore ./internal/test/integration/simulation ./...
+SLOWEST_PACKAGES := ./internal/test/integration/testcluster ./raftstore ./internal/test/integration/simulation
 UNIT_PACKAGES = $$($(GO) list ./... | grep -v /test/integration/ | xargs)
 # Each integration package links the whole agent, and only testcluster has smoke tests.
 QUICK_PACKAGES = $(UNIT_PACKAGES) ./internal/test/integration/testcluster
@@ -53,9 +53,14 @@ test: build ## run unit, property and smoke tests
 	$(K8S_TEST) -short ./...
 	$(SMOKE_TEST)
 test-all: build ## run unit, property and integration tests, also the slow ones
-	$(GO_TEST) $(PACKAGES_AT_ONCE) -timeout 30m $(ALL_PACKAGES)
+	$(GO_TEST) $(PACKAGES_AT_ONCE) -timeout 30m $(SLOWEST_PACKAGES) ./...
 	$(K8S_TEST) -count=1 ./...
 	$(SMOKE_TEST)
+# The gate runs this after `make test`, which has listed the tests that it skipped in the file SLOW_TESTS: see internal/test/kit/tier.
+ONLY_SLOW = -count=1 -exec $(abspath .ci/slow-tests)
+test-slow: build
+	$(GO_TEST) $(PACKAGES_AT_ONCE) -timeout 30m $(ONLY_SLOW) $(SLOWEST_PACKAGES) ./internal/test/integration/... $$(GO='$(GO)' .ci/slow-packages)
+	$(K8S_TEST) $(ONLY_SLOW) $$(GO='$(GO)' ../../.ci/slow-packages)
 test-proxy:
 	$(GO_TEST) ./internal/proxy/...
 e2e: $(SUITE:%=e2e-%) ## run the end-to-end suite SUITE=NAME, or list the suites
@@ -82,6 +87,9 @@ SHARD := 1/1
 race-cluster: build
 	tests=$$(CGO_ENABLED=1 $(GO_TEST) -race -list . ./internal/test/integration/testcluster | .ci/shard $(SHARD)) && \
 	GO='$(GO)' .ci/race ./internal/test/integration/testcluster $(RACE_FLAGS) -v -run "$$tests"
+race-changed: build
+	packages=$$(.ci/changed packages '$(BASE)' .) && { [ -z "$$packages" ] || GO='$(GO)' .ci/race "$$packages" $(RACE_FLAGS); }
+	packages=$$(.ci/changed packages '$(BASE)' cmd/lictor-k8s) && export CGO_ENABLED=1 && { [ -z "$$packages" ] || { $(K8S_TEST) -race $$packages; }; }
 SIMULATE_TIME ?= 5m
 simulate: ## run the simulation with new seeds, or with SEED=N
 	$(GO_TEST) -v -count=1 -timeout 0 -run NewSeeds ./internal/test/integration/simulation -duration $(SIMULATE_TIME) -seed $(or $(SEED),0) -from $(or $(FIRST_SEED),0) $(if $(ALL_FEATURES),-all-features)
@@ -89,8 +97,16 @@ stress: ## repeat the tests RUN=REGEXP of PKG=./PATH for SECONDS, and count the 
 	GO='$(GO)' RACE='$(RACE)' .ci/stress '$(PKG)' '$(value RUN)' $(or $(SECONDS),60)
 fuzz: ## run each fuzz test for ten seconds
 	.ci/fuzz 10s
-check: ## run gofmt, vet and the linters
-	.ci/lint
+# Separate modules keep the clients of Kubernetes and etcd out of go.mod.
+LINTED_MODULES := . cmd/lictor-k8s internal/test/bench/peers dist/tools
+check: check-format ## run gofmt, vet and the linters
+	.ci/lint $(LINTED_MODULES)
+check-format:
+	.ci/gofmt
+check-vet:
+	.ci/lint --vet . cmd/lictor-k8s
+check-changed:
+	.ci/lint --since '$(BASE)' $(LINTED_MODULES)
 check-go:
 	dist/check-go "$$($(GO) env GOVERSION)"
 check-scripts:
@@ -99,7 +115,7 @@ check-size: build
 	@test $$(wc -c <$(BIN)) -le $$((60 << 20)) || { echo "$(BIN) has $$(wc -c <$(BIN)) bytes, more than 60 MiB"; exit 1; }
 check-generated:
 	.ci/generated
-check-discover:
+check-discover: check
 	.ci/lint cmd/lictor-discover
 ui-check: $(WEB_DEPS)
 	cd $(WEB) && npm run check

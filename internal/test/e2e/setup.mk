@@ -1,8 +1,9 @@
 # What the steps in .ci/steps need. It is downloaded and built first, so that suites can run side by side and without a network.
 .PHONY: modules web-deps api-clients skewable skewable-k8s
 
+MODULES := $(LINTED_MODULES) cmd/lictor-discover
 modules:
-	for module in . cmd/lictor-k8s cmd/lictor-discover dist/tools internal/test/bench/peers; do $(GO) mod download -C $$module || exit; done
+	for module in $(MODULES); do $(GO) mod download -C $$module || exit; done
 web-deps: $(WEB_DEPS)
 api-clients: build
 	$(E2E) -run 'Client/./^$$' ./internal/test/e2e/apisuite

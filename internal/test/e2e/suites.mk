@@ -55,9 +55,9 @@ e2e-mesh: build $(PREVIOUS) ## send real traffic through built-in proxies; takes
 	$(E2E) -parallel 12 -exec 'unshare --map-root-user --net' ./internal/test/e2e/meshtraffic -seed $(or $(SEED),0)
 e2e-migration: build ## move a loaded Consul cluster to Lictor and back; needs Consul 1.7.3 and Vault in PATH, or CONSUL=/path and VAULT=/path, and Linux and iproute2 for all tests
 	$(E2E) -timeout 20m ./internal/test/e2e/migration
-e2e-mistakes: build ## stage usual set-up mistakes, and require that the log and troubleshoot name them; RUN=TestQuick selects the gate's part; needs Linux, iproute2, iptables and script
+e2e-mistakes: build ## stage usual set-up mistakes, and require that the log and troubleshoot name them; RUN=TestQuick selects a quick part; needs Linux, iproute2, iptables and script
 	$(E2E) -parallel 12 -timeout 20m -exec 'unshare --map-root-user --net' ./internal/test/e2e/mistakes
-e2e-outside: build ## break everything around the agent, such as check targets, S3, Vault, folders, scripts and clients; RUN=TestQuick selects the gate's part; needs Linux and iproute2, and root and /dev/fuse for all tests
+e2e-outside: build ## break everything around the agent, such as check targets, S3, Vault, folders, scripts and clients; RUN=TestQuick selects a quick part; needs Linux and iproute2, and root and /dev/fuse for all tests
 	$(E2E) -parallel 32 -timeout 30m ./internal/test/e2e/outside
 e2e-production: build $(PREVIOUS) $(WEB_DEPS) ## run the production walkthrough and its tasks under load; needs Linux, root, chromium and prometheus
 	$(E2E) -timeout 30m -skip 'TestPrograms|TestDatacenters|TestEnvoy' ./internal/test/e2e/production
@@ -77,6 +77,9 @@ e2e-ui: build $(WEB_DEPS) ## run the browser tests; needs chromium in PATH, or C
 	cd $(WEB) && npm test -- --shard=$(SHARD) --output=test-results/$(subst /,-of-,$(SHARD))
 e2e-upgrade: build skewable $(PREVIOUS) ## open the data of every release, and upgrade clusters from the previous one and roll back; needs Linux and iproute2 for all tests
 	$(UPGRADE_TEST)
+# The gate runs this part of e2e-upgrade, which needs neither a moved clock nor another binary.
+e2e-fixtures: build
+	$(UPGRADE_TEST) -run 'TestReleasedDataDirectoriesOpen|TestReleasedSnapshotRestores|TestReleasedFederationStatesRestore|TestFixtureOfAdoptedDirectoryOpens'
 e2e-vault: build ## sign the mesh with a real Vault through outages and rotations, under traffic; needs Vault and Envoy in PATH, or VAULT=/path and ENVOY=/path
 	$(E2E) -parallel 12 ./internal/test/e2e/vault
 e2e-windows: build ## test the Windows build under Wine; needs Linux amd64 with wine, wine64 and binutils

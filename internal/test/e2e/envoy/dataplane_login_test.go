@@ -55,7 +55,7 @@ func (c *podCluster) requireLogins(services ...string) {
 	}
 }
 
-// The gate runs this test, which uses all six methods.
+// This test uses all six methods.
 func TestDataplaneLoginAndLogout(t *testing.T) {
 	t.Parallel()
 	c := startPodCluster(t, nil)

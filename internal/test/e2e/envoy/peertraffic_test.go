@@ -17,7 +17,6 @@ import (
 	"lictor/internal/test/kit/testport"
 )
 
-// The gate runs this test.
 func TestPeerCallsAndDenies(t *testing.T) {
 	t.Parallel()
 	p := startPeering(t, peerOptions{})

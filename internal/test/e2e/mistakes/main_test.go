@@ -17,7 +17,7 @@ import (
 // A row is one mistake. Its patterns are regular expressions, and an empty field requires nothing.
 type row struct {
 	name  string
-	quick bool // the gate runs it
+	quick bool // TestQuick runs it
 
 	// stage makes the mistake. It returns the host to ask, and a function that repairs the mistake, or nil.
 	stage func(s *site) (ask *host, repair func())

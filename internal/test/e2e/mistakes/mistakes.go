@@ -6,6 +6,6 @@
 //  3. repairs the mistake, if the row can, and waits until the problem has gone and the log says so.
 //
 // Each row has a network of its own, in which host N has the address 10.0.0.N and uses the default ports.
-// Run the suite with `make e2e SUITE=mistakes`. RUN=TestQuick selects the gate's rows, RUN=/NAME selects rows by name, and
+// Run the suite with `make e2e SUITE=mistakes`. RUN=TestQuick selects the quick rows, RUN=/NAME selects rows by name, and
 // LICTOR=PATH tests another binary.
 package mistakes

@@ -10,5 +10,5 @@
 //  4. breaks it again, and requires a prompt stop.
 //
 // Each row runs in its own network, mount and PID namespaces, so it reaches no other host and leaves no mount or process behind.
-// Run the suite with `make e2e SUITE=outside`. RUN=TestQuick selects the gate's rows, and LICTOR=PATH tests another binary.
+// Run the suite with `make e2e SUITE=outside`. RUN=TestQuick selects the quick rows, and LICTOR=PATH tests another binary.
 package outside

@@ -70,7 +70,7 @@ type row struct {
 	restartRefusal string
 	// cluster adds two servers, and moves the leadership away and back while the party is broken.
 	cluster bool
-	// quick puts the row into the gate. Such a row takes about 20 s and uses little CPU.
+	// quick puts the row into TestQuick. Such a row takes about 20 s and uses little CPU.
 	quick bool
 }
 

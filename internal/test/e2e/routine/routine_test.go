@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 
 func TestRoutine(t *testing.T) { runOperations(t, routineOperations) }
 
-// TestHostTurnover has the operations that take too long for the gate.
+// TestHostTurnover has the operations that take too long for TestRoutine.
 func TestHostTurnover(t *testing.T) { runOperations(t, turnoverOperations) }
 
 // runOperations requires that no application notices the operations, and that every agent renews its certificate afterwards.

@@ -27,14 +27,17 @@ func newProject(t *testing.T) project {
 	tier.Slow(t)
 	t.Parallel()
 	p := project{t, filepath.Join(t.TempDir(), "repo")}
-	for _, name := range []string{".ci/run", ".ci/results", ".ci/affected", ".ci/failures"} {
+	for _, name := range []string{".ci/run", ".ci/results", ".ci/affected", ".ci/changed", ".ci/failures"} {
 		p.write(name, readFile(t, name))
 	}
 	p.write(".ci/isolate", "#!/bin/sh\nexec \"$@\"\n")
-	p.write(".ci/steps", "first always full - make first\na early full - make a\nb lanes full tool make b\nall alone full - make all\n")
-	p.write("Makefile", ".PHONY: a b\nfirst tool a b all:\n\techo $@ >>../ran; test ! -e ../$@ || sh ../$@\n\t: go test ./$(@:all=...)\n")
-	p.write("a/a_test.go", "// Reads docs/page.md.")
-	p.write("b/b_test.go", "")
+	p.write(".ci/steps", "first always full - make first\na early full - make a\nb lanes full tool make b\nall alone full - make all\n"+
+		"lint alone changed - make lint\n")
+	p.write(".ci/paths", "# STEP PATH...\na a\na docs/*.md\nb b\n")
+	p.write("go.mod", "module lictor\ngo 1.26\n")
+	p.write("Makefile", ".PHONY: a b\nfirst tool a b all lint:\n\techo $@ >>../ran; test ! -e ../$@ || sh ../$@\n\t: go test ./$(@:all=...)\n")
+	p.write("a/a_test.go", "package a // reads docs/page.md\n")
+	p.write("b/b_test.go", "package b\n")
 	p.shell(0, "chmod +x .ci/* && git init -q")
 	p.commit()
 	return p
@@ -62,6 +65,9 @@ func (p project) shell(status int, script string) string {
 	cmd := exec.Command("sh", "-c", script)
 	cmd.Dir, cmd.SysProcAttr = p.dir, &syscall.SysProcAttr{Setpgid: true}
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TOOLS=" + filepath.Dir(p.dir), "TMPDIR=" + filepath.Dir(p.dir)}
+	for _, name := range []string{"HOME", "GOCACHE", "GOFLAGS", "CGO_ENABLED"} { // so that Go finds the standard library in its build cache
+		cmd.Env = append(cmd.Env, name+"="+os.Getenv(name))
+	}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != status {
 		p.t.Fatalf("%s: %v, want exit status %d\n%s", script, err, status, out)
@@ -72,7 +78,13 @@ func (p project) shell(status int, script string) string {
 // run checks the exit status of a full run, the steps that ran, and patterns in its output.
 func (p project) run(arguments string, status int, steps string, patterns ...string) {
 	p.t.Helper()
-	out := p.shell(status, ": >../ran; exec env --default-signal .ci/run full "+arguments)
+	p.runTier("full "+arguments, status, steps, patterns...)
+}
+
+// runTier is like run, with the tier among the arguments.
+func (p project) runTier(arguments string, status int, steps string, patterns ...string) {
+	p.t.Helper()
+	out := p.shell(status, ": >../ran; exec env --default-signal .ci/run "+arguments)
 	if ran := strings.TrimSpace(p.shell(0, "xargs <../ran")); ran != steps {
 		p.t.Fatalf("%q ran %q, want %q\n%s", arguments, ran, steps, out)
 	}
@@ -139,7 +151,7 @@ func TestChangesEndResults(t *testing.T) {
 		{"c/testdata/page.md", everyStep},
 		{"c/c.go", everyStep},
 	} {
-		p.write(change.file, "changed")
+		p.write(change.file, "package changed")
 		p.run("--resume", 2, "", "uncommitted changes")
 		p.commit()
 		p.run("--resume", 0, change.steps)
