@@ -30,15 +30,29 @@ func fakeConsulAPI(t *testing.T, snapshot string, responses map[string]any) stri
 		case int:
 			w.WriteHeader(response)
 		default:
-			if r.URL.Path == "/v1/snapshot" {
+			switch {
+			case r.URL.Path == "/v1/snapshot":
 				http.ServeFile(w, r, snapshot)
-			} else {
+			case r.URL.Path == "/v1/catalog/services":
+				io.WriteString(w, "{}")
+			case r.URL.Path == "/v1/acl/policies", strings.HasPrefix(r.URL.Path, "/v1/config/"):
+				io.WriteString(w, "[]")
+			default:
 				http.NotFound(w, r)
 			}
 		}
 	}))
 	t.Cleanup(server.Close)
 	return server.URL
+}
+
+// consulConfigFile writes a valid configuration with more settings, and returns its path.
+func consulConfigFile(t *testing.T, settings string) string {
+	file := filepath.Join(t.TempDir(), "consul.hcl")
+	if err := os.WriteFile(file, []byte(`data_dir = "data" bind_addr = "127.0.0.1" `+settings), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
 }
 
 // snapshotOfVaultLogin returns a Consul snapshot whose CA logs in to Vault with an auth method of this type.
@@ -89,15 +103,26 @@ func TestMigrateCheckFindings(t *testing.T) {
 			"agent/self": `{}`, "agent/members": `[]`, "operator/autopilot/health": `{"Healthy":true}`,
 			"catalog/datacenters": `["dc1"]`, "connect/ca/configuration": `{"Provider":"consul"}`, tc.path: tc.response,
 		})
-		file := filepath.Join(t.TempDir(), "consul.hcl")
-		if err := os.WriteFile(file, []byte(`data_dir = "data" bind_addr = "127.0.0.1" `+tc.config), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		file := consulConfigFile(t, tc.config)
 		code, out, stderr := invoke("migrate", "check", "-http-addr="+address, "-config-file="+file)
 		found := regexp.MustCompile("BLOCKER .*" + regexp.QuoteMeta(tc.blocker)).MatchString(out)
 		if tc.blocker == "" && code != 0 || tc.blocker != "" && (code != 2 || !found) || strings.Contains(out, "s3cret") {
 			t.Errorf("%+v: exit code %d\n%s%s", tc, code, out, stderr)
 		}
+	}
+}
+
+func TestMigrateCheckCountsWhatItCouldNotCheck(t *testing.T) {
+	address := fakeConsulAPI(t, "../../raftstore/testdata/consul-1.21.snap", map[string]any{
+		"agent/self": `{}`, "agent/members": `[]`, "operator/autopilot/health": `{"Healthy":true}`,
+		"catalog/datacenters": `["dc1"]`, "connect/ca/configuration": `{"Provider":"consul"}`,
+	})
+	code, out, stderr := invoke("migrate", "check", "-http-addr="+address)
+	if code != 3 || !strings.Contains(out, `NOT CHECKED The check "dropped-checks"`) || !strings.Contains(out, "Not checked: 3.") {
+		t.Errorf("without files: exit code %d\n%s%s", code, out, stderr)
+	}
+	if strings.Contains(out, "`kv export`") || strings.Contains(out, "Envoy") {
+		t.Errorf("a datacenter without keys and proxies got notes about them:\n%s", out)
 	}
 }
 
@@ -125,10 +150,7 @@ func TestMigrateCheckOfGatewayFederation(t *testing.T) {
 			"agent/self": "{" + tc.self + "}", "agent/members": members, "operator/autopilot/health": `{"Healthy":true}`,
 			"catalog/datacenters": tc.datacenters, "catalog/nodes": `[]`, "connect/ca/configuration": `{"Provider":"consul"}`,
 		})
-		file := filepath.Join(t.TempDir(), "consul.hcl")
-		if err := os.WriteFile(file, []byte(`data_dir = "data" bind_addr = "127.0.0.1" server = true`), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		file := consulConfigFile(t, "server = true")
 		code, out, stderr := invoke("migrate", "check", "-http-addr="+address, "-config-file="+file)
 		if code != tc.code || !strings.Contains(out, tc.finding) || strings.Contains(out, "mesh gateways") != (tc.finding != "") {
 			t.Errorf("%s: exit code %d\n%s%s", name, code, out, stderr)

@@ -13,6 +13,7 @@ import (
 func TestMigrateCheckOfConsul2(t *testing.T) {
 	type fields = map[string]any
 	gateway := func(name string, value any) fields { return fields{"Kind": "api-gateway", "Name": "edge", name: value} }
+	file := consulConfigFile(t, "")
 	for _, tc := range []struct {
 		kind consulsnap.Kind
 		row  fields
@@ -37,7 +38,7 @@ func TestMigrateCheckOfConsul2(t *testing.T) {
 			"agent/self": `{}`, "agent/members": `[{"Name":"a","Status":1,"Tags":{"build":"2.1.1:","acls":"1"}}]`, "snapshot": archive.String(),
 			"operator/autopilot/health": `{"Healthy":true}`, "catalog/datacenters": `["dc1"]`, "connect/ca/configuration": `{"Provider":"consul"}`,
 		})
-		if code, out, stderr := invoke("migrate", "check", "-http-addr="+address); code != tc.code || !strings.Contains(out, tc.want) {
+		if code, out, stderr := invoke("migrate", "check", "-http-addr="+address, "-config-file="+file); code != tc.code || !strings.Contains(out, tc.want) {
 			t.Errorf("%v: exit code %d\n%s%s", tc.row, code, out, stderr)
 		}
 	}

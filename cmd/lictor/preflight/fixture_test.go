@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -38,12 +37,12 @@ func (f fixture) with(others ...fixture) fixture {
 }
 
 func (f fixture) body(path string) string {
-	self := fmt.Sprintf(`{"Config":{"Datacenter":"dc1","NodeName":%q,"Version":%q},"Stats":{"build":{"lictor":"0.12.0"},"serf_lan":{"encrypted":"true"}},
+	self := fmt.Sprintf(`{"Config":{"Datacenter":"dc1","NodeName":%q,"Version":%q},"Stats":{"build":{"lictor":"0.13.0"}},
 		"DebugConfig":{"ServerMode":true,"ACLsEnabled":true,"ACLDefaultPolicy":"deny",%s}}`,
 		cmp.Or(f[node], "s1"), cmp.Or(f[version], "1.21.4"), cmp.Or(f[debugConfig], `"GRPCPort":-1`))
 	empty := fixture{
 		"/v1/agent/self": self, "/v1/agent/members": members("1"), "/v1/catalog/services": `{}`, "/v1/connect/ca/roots": `{}`,
-		"/v1/operator/upgrade": `{"Finalized":true}`, "/v1/connect/intentions/check": `{"Allowed":false}`,
+		"/v1/connect/intentions/check": `{"Allowed":false}`,
 	}
 	return cmp.Or(f[path], empty[path], `[]`)
 }
@@ -86,10 +85,7 @@ func (f fixture) load(t *testing.T, text string) *config.Loaded {
 			t.Fatal(err)
 		}
 	}
-	onlyIPv6 := func() ([]config.HostAddr, error) {
-		return []config.HostAddr{{Addr: netip.MustParseAddr("fd00::1"), PrefixBits: 64, Interface: "eth0"}}, nil
-	}
-	loaded, err := config.Load(config.Options{DataDir: dir, Paths: []string{dir}, Interfaces: onlyIPv6})
+	loaded, err := config.Load(config.Options{DataDir: dir, Paths: []string{dir}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,10 +33,8 @@ func (k *Cluster) proxies() ([]proxy, error) {
 func ifProxies(kinds ...string) predicate {
 	return func(k *Cluster) ([]string, error) {
 		proxies, err := k.proxies()
-		if slices.ContainsFunc(proxies, func(p proxy) bool { return slices.Contains(kinds, p.ServiceKind) }) {
-			return nil, errUndecided
-		}
-		return nil, err
+		hasKind := func(p proxy) bool { return slices.Contains(kinds, p.ServiceKind) }
+		return ifUsed(slices.ContainsFunc(proxies, hasKind), err)
 	}
 }
 

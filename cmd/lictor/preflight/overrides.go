@@ -3,6 +3,7 @@ package preflight
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -24,7 +25,7 @@ func overridesLackPermission(k *Cluster) ([]string, error) {
 		return nil, servicesErr
 	}
 	if !k.running.ServerMode && k.running.ACLsEnabled && !k.deniesByACLs() {
-		return nil, errUndecided // the default policy of the servers decides
+		return nil, errors.New("the default ACL policy of the servers decides: send the command to a server")
 	}
 	tokens, err := k.applicationTokens()
 	if err != nil {
@@ -57,10 +58,7 @@ func ifServiceDefaultsOverride(k *Cluster) ([]string, error) {
 		return nil, nil
 	}
 	overrides, err := k.centralOverrides(configentry.ServiceDefaults)
-	if len(overrides) > 0 {
-		return nil, errUndecided
-	}
-	return nil, err
+	return ifUsed(len(overrides) > 0, err)
 }
 
 // setsKey reports whether the agent's files were given, and set a key.

@@ -8,10 +8,10 @@ import (
 )
 
 // Current is the release that this build belongs to, without a suffix such as "-dev".
-const Current = "0.13.0"
+const Current = "0.14.0"
 
 // Previous is the oldest release that may run beside this one, and the only one to roll back to.
-const Previous = "0.12.0"
+const Previous = "0.13.0"
 
 // AtLeast reports whether version is the release minimum or a later one. An empty or malformed version is older than every release.
 func AtLeast(version, minimum string) bool {

@@ -13,7 +13,8 @@ type finding struct{ Problem, Remedy string }
 // A checkReport is the output of migrate check.
 type checkReport struct {
 	Blockers, Warnings []finding
-	Notes              []string // steps whose need no data can show
+	Unchecked          []finding // steps that can block, and whose data could not be read
+	Notes              []string  // steps whose need no data can show
 }
 
 func (r *checkReport) block(problem, remedy string) {
@@ -35,7 +36,7 @@ func NewCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		report := &checkReport{Blockers: []finding{}, Warnings: []finding{}, Notes: []string{}}
+		report := &checkReport{Blockers: []finding{}, Warnings: []finding{}, Unchecked: []finding{}, Notes: []string{}}
 		check := &clusterCheck{checkReport: report, client: cl}
 		files := report.checkConfig(paths)
 		if files != nil {
@@ -48,16 +49,29 @@ func NewCheck(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			return cli.Failf("Error querying the Consul agent: %w", err)
 		}
 		check.checkSandbox(paths)
-		if err := r.Print(report, func() { report.print(c) }); err != nil || len(report.Blockers) == 0 {
+		if err := r.Print(report, func() { report.print(c) }); err != nil {
 			return err
 		}
-		return &cli.ExitError{Code: exitFindings}
+		return report.exitError()
 	}
+}
+
+func (r *checkReport) exitError() error {
+	switch {
+	case len(r.Blockers) > 0:
+		return &cli.ExitError{Code: exitFindings}
+	case len(r.Unchecked) > 0:
+		return &cli.ExitError{Code: exitUnconfirmed}
+	}
+	return nil
 }
 
 func (r *checkReport) print(c *cli.Console) {
 	for _, f := range r.Blockers {
 		c.Printf("BLOCKER %s\n    fix: %s\n", cli.Printable(f.Problem), f.Remedy)
+	}
+	for _, f := range r.Unchecked {
+		c.Printf("NOT CHECKED %s\n    fix: %s\n", cli.Printable(f.Problem), f.Remedy)
 	}
 	for _, f := range r.Warnings {
 		c.Printf("WARNING %s\n    fix: %s\n", cli.Printable(f.Problem), f.Remedy)
@@ -65,5 +79,5 @@ func (r *checkReport) print(c *cli.Console) {
 	for _, note := range r.Notes {
 		c.Printf("NOTE %s\n", note)
 	}
-	c.Printf("Blockers: %d. Warnings: %d.\n", len(r.Blockers), len(r.Warnings))
+	c.Printf("Blockers: %d. Warnings: %d. Not checked: %d.\n", len(r.Blockers), len(r.Warnings), len(r.Unchecked))
 }

@@ -17,7 +17,7 @@ import (
 // Exit code 1 means that a command could not run.
 const (
 	exitFindings    = 2 // blockers or lost data
-	exitUnconfirmed = 3 // objects are missing that may have been deleted
+	exitUnconfirmed = 3 // a blocking step was not checked, or objects are missing that may have been deleted
 )
 
 // maxPrintedDifferences limits the text output.

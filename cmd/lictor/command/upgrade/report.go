@@ -43,7 +43,7 @@ type finding struct {
 	blocks bool // it is also among the blockers
 }
 
-// A report is the output of the command.
+// A report is the output of the command. Each of its lists has the riskiest note first.
 type report struct {
 	From, To       string
 	Datacenter     string
@@ -57,6 +57,8 @@ type report struct {
 	Unchecked      []finding
 	Manual         []finding // notes that no data can decide
 	NotApplicable  []string  // IDs
+
+	upgraded bool // all members run this release
 }
 
 func newReport(k *preflight.Cluster) *report {
@@ -90,13 +92,11 @@ func (r *report) print(c *cli.Console) {
 	})
 	section(c, "Blockers", r.Blockers, func(text string) { c.Printf("- %s\n", cli.Printable(text)) })
 	section(c, "Configuration warnings", r.ConfigWarnings, func(text string) { c.Printf("- %s\n", cli.Printable(text)) })
-	others := slices.DeleteFunc(byTime(r.Applies), func(f finding) bool { return f.blocks && f.Error == "" })
-	section(c, "Notes that apply", others, func(f finding) { f.print(c, f.Text) })
-	section(c, "Could not check", byTime(r.Unchecked), func(f finding) { f.print(c, f.Text) })
-	section(c, "Decide for yourself (docs/changelog and -format=json have the full text)", byTime(r.Manual), func(f finding) {
-		sentence, _, _ := strings.Cut(f.Text, ". ")
-		f.print(c, strings.TrimSuffix(sentence, ".")+".")
-	})
+	others := slices.DeleteFunc(slices.Clone(r.Applies), func(f finding) bool { return f.blocks && f.Error == "" })
+	printFinding := func(f finding) { f.print(c) }
+	section(c, "Notes that apply", others, printFinding)
+	section(c, "Could not check", r.Unchecked, printFinding)
+	section(c, "Decide for yourself", r.Manual, printFinding)
 	c.Printf("\nBlockers: %d. Notes that apply: %d. Not checked: %d. To decide: %d. Not applicable: %d.\n",
 		len(r.Blockers), len(others), len(r.Unchecked), len(r.Manual), len(r.NotApplicable))
 }
@@ -110,14 +110,8 @@ func section[T any](c *cli.Console, title string, items []T, printItem func(T)) 
 	}
 }
 
-// byTime returns the findings in the order in which the operator acts on them.
-func byTime(all []finding) []finding {
-	order := []string{preflight.Before, preflight.During, preflight.After}
-	return slices.SortedStableFunc(slices.Values(all), func(a, b finding) int { return slices.Index(order, a.When) - slices.Index(order, b.When) })
-}
-
-func (f finding) print(c *cli.Console, text string) {
-	c.Printf("- %s (%s): %s\n", f.When, strings.TrimSpace(f.Release+" "+f.Area), text)
+func (f finding) print(c *cli.Console) {
+	c.Printf("- %s (%s): %s\n", f.When, strings.TrimSpace(f.Release+" "+f.Area), f.Text)
 	for _, trigger := range f.Triggers {
 		c.Printf("    found: %s\n", cli.Printable(trigger))
 	}

@@ -106,7 +106,7 @@ func checkSnapshots(c *cluster, a *agent) {
 	for _, args := range [][]string{
 		{"snapshot", "save", "-http-addr=" + a.Addr("http"), "through-lictor.snap"},
 		{"snapshot", "save", "-http-addr=" + a.Addr("http"), "-format=consul", "exported.snap"},
-		{"migrate", "check", "-http-addr=" + a.Addr("http")},
+		{"migrate", "check", "-http-addr=" + a.Addr("http"), "-config-file=" + a.configFile()},
 	} {
 		proccluster.Eventually(c, strings.Join(args, " ")+" succeeds", func() error {
 			_, err := c.command(c.lictor, args...).Run()

@@ -16,11 +16,11 @@ import (
 func TestBlockingSteps(t *testing.T) {
 	var blocking []string
 	for _, n := range preflight.MigrationNotes() {
-		if n.Impact == preflight.Blocking {
+		if n.Blocking {
 			blocking = append(blocking, n.ID)
 		}
 	}
-	cases := slices.DeleteFunc(upgradesteps.Cases(), func(c upgradesteps.Case) bool { return !slices.Contains(blocking, c.Note) })
+	cases := upgradesteps.MigrationCases()
 	upgradesteps.Require(t, cases, blocking)
 	consul := findConsul(t)
 	procedure := upgradesteps.Procedure{

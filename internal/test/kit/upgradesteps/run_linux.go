@@ -15,11 +15,9 @@ type Case struct {
 	Blocker       string // a part of the blocker's text
 	NotInConsul   bool   // Consul 1.7.3 lacks the feature or the step
 
-	hostAddress         string       // in CIDR notation; without it, the host has only loopback
-	withClient          bool         // adds a client agent without ACL settings
+	withClient          bool         // adds a client agent without ACL settings, on which the check blocks instead
 	config, fixedConfig string       // the server's HCL before and after the step; an empty fixedConfig changes nothing
-	beforeStart         func(*Scene) // the functions are optional
-	setUp, step, verify func(*Scene)
+	setUp, step, verify func(*Scene) // each is optional
 }
 
 // A Procedure is an upgrade or a migration.
@@ -65,8 +63,11 @@ func (p Procedure) Run(t *testing.T, cases []Case) {
 func (p Procedure) try(t *testing.T, c Case) {
 	s := p.start(t, c)
 	s.run(c.setUp)
-	for _, a := range s.agents {
-		p.awaitBlockers(t, a, c.Blocker)
+	if c.withClient {
+		p.awaitBlockers(t, s.client, c.Blocker)
+		p.awaitBlockers(t, s.server, "")
+	} else {
+		p.awaitBlockers(t, s.server, c.Blocker)
 	}
 
 	if c.fixedConfig != "" {
@@ -78,16 +79,12 @@ func (p Procedure) try(t *testing.T, c Case) {
 		p.awaitBlockers(t, a, "")
 	}
 
-	address := s.advertisedAddress()
 	p.ReplaceServer(t, s.server)
 	s.requireCleanStart(s.server)
 	if c.withClient {
 		proccluster.Must(t, s.client.Stop())
 		proccluster.Must(t, s.client.RestartWith(proccluster.Binary()))
 		s.requireCleanStart(s.client)
-	}
-	if now := s.advertisedAddress(); now != address {
-		t.Errorf("the server advertises %s instead of %s", now, address)
 	}
 	s.run(c.verify)
 }
@@ -109,11 +106,6 @@ func (p Procedure) awaitBlockers(t *testing.T, a *proccluster.Agent, want string
 
 func (p Procedure) start(t *testing.T, c Case) *Scene {
 	proccluster.Must(t, proccluster.EnableLoopback())
-	if c.hostAddress != "" {
-		proccluster.Run(t, "ip", "link", "add", "eth0", "up", "type", "veth", "peer", "name", "eth1")
-		proccluster.Run(t, "ip", "link", "set", "eth1", "up")
-		proccluster.Run(t, "ip", "address", "add", c.hostAddress, "dev", "eth0")
-	}
 	s := &Scene{t: t}
 	s.server = p.newAgent(t, "server", object{"server": true, "bootstrap": true})
 	s.server.HCL = s.expand(c.config)
@@ -122,7 +114,6 @@ func (p Procedure) start(t *testing.T, c Case) *Scene {
 		s.client = p.newAgent(t, "client", object{"retry_join": []string{s.server.Addr("serf_lan")}, "acl": object{"tokens": object{"agent": p.Token}}})
 		s.agents = append(s.agents, s.client)
 	}
-	s.run(c.beforeStart)
 	for _, a := range s.agents {
 		proccluster.Must(t, a.Start())
 		proccluster.Must(t, a.WaitReady())

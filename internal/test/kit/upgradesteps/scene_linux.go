@@ -48,12 +48,6 @@ func (s *Scene) await(path, want string) {
 	})
 }
 
-func (s *Scene) advertisedAddress() string {
-	var self struct{ Member struct{ Addr string } }
-	s.call(s.server.API, "GET /v1/agent/self", nil, &self)
-	return self.Member.Addr
-}
-
 func (s *Scene) requireCleanStart(a *proccluster.Agent) {
 	s.t.Helper()
 	proccluster.Must(s.t, a.WaitReady())
