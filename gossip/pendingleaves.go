@@ -17,7 +17,7 @@ const (
 	// pendingLeavePings limits the pings in each probe interval. A ping carries broadcasts, which are lost if the member is dead.
 	pendingLeavePings = 3
 	// pendingLeaveRounds is the number of gossip intervals in which a failure spreads before the request is repeated. A prune blocks
-	// serf for several seconds on an agent of Consul or 0.12.0 that has not heard of the failure.
+	// serf for several seconds on a Consul agent that has not heard of the failure.
 	pendingLeaveRounds = 10
 )
 
