@@ -9,10 +9,8 @@ import (
 // deny that to a token that may not, so the agent must not repeat such a write with a token of its own.
 
 // concernsNamesake reports whether a write could change the row of another registration.
-func (s *syncer) concernsNamesake(w *write) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.ContainsFunc(w.entries, func(e entryRevision) bool { return s.table.hasNamesake(e.key) })
+func (t *table) concernsNamesake(w *write) bool {
+	return slices.ContainsFunc(w.entries, func(e entryRevision) bool { return t.hasNamesake(e.key) })
 }
 
 // hasNamesake reports whether the ID of an entry, or that of its service, is also registered in another letter case.

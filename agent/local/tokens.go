@@ -2,7 +2,6 @@ package local
 
 import (
 	"cmp"
-	"slices"
 
 	"lictor/catalog"
 )
@@ -37,33 +36,7 @@ func (t *table) checkToken(c *check, tokens Tokens) string {
 	return token
 }
 
-// maintenanceTokens returns the agent's other tokens that may be allowed to write a maintenance check, or nil unless w is for just
-// such a check. The agent has authorized the request for maintenance mode, which must not depend on the lifetime of its token.
-func (s *syncer) maintenanceTokens(w *write, denied string) []string {
-	if len(w.entries) != 1 || w.entries[0].kind != checkKind {
-		return nil
-	}
-	tokens := s.Tokens()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	c := s.table.checks[w.entries[0].id]
-	if c == nil || c.remoteOnly || c.row.Type != maintenanceType {
-		return nil
-	}
-	return s.table.otherTokens(c, tokens, denied)
-}
+// forAgent returns the agent token, or the default token if none is set.
+func (t Tokens) forAgent() string { return cmp.Or(t.Agent, t.Default) }
 
-// otherTokens returns the tokens of a check's service and of the agent, except for one that was denied.
-func (t *table) otherTokens(c *check, tokens Tokens, denied string) []string {
-	others := []string{tokens.Agent, tokens.Default}
-	if owner := t.services[c.row.ServiceID]; owner != nil {
-		others = slices.Insert(others, 0, tokens.forEntry(&owner.entry))
-	}
-	return slices.DeleteFunc(others, func(token string) bool { return token == "" || token == denied })
-}
-
-// agentToken returns the agent token, or the default token if none is set.
-func (s *inventory) agentToken() string {
-	t := s.Tokens()
-	return firstOf(t.Agent, t.Default)
-}
+func (s *inventory) agentToken() string { return s.Tokens().forAgent() }
