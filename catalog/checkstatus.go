@@ -10,10 +10,10 @@ import (
 
 //go:generate go tool msgp -o checkstatus_gen.go -tests=false -io=false
 
-// SetCheckStatusMethod lets an agent sync a service check whose token no longer exists. It returns true on success.
+// SetCheckStatusMethod lets an agent sync a check whose token no longer works. It returns true on success.
 var SetCheckStatusMethod = rpc.Method[SetCheckStatus, bool]{Name: "Catalog.SetCheckStatus"}
 
-// SetCheckStatus is the result of a service check that an agent runs.
+// SetCheckStatus is the result of a check that an agent runs. ServiceID is empty for a node check.
 type SetCheckStatus struct {
 	Node, NodeID       string
 	ServiceID, CheckID string
@@ -35,7 +35,7 @@ func (r *SetCheckStatus) Prepare(tx *state.Tx, az acl.Authorizer) (*Check, error
 	}
 	c := FindCheck(tx, name, r.CheckID)
 	isAgent := node != nil && strings.EqualFold(node.ID, r.NodeID) && FindCheck(tx, name, SerfHealth) != nil
-	if !isAgent || c == nil || c.ServiceID == "" || !strings.EqualFold(c.ServiceID, r.ServiceID) || !c.runsOnAgent() {
+	if !isAgent || c == nil || !strings.EqualFold(c.ServiceID, r.ServiceID) || !c.runsOnAgent() {
 		return nil, rpc.Errorf(rpc.NotFound, "the catalog has no check %q of service %q that the agent %s with the node ID %s runs",
 			r.CheckID, r.ServiceID, r.Node, r.NodeID)
 	}

@@ -81,14 +81,45 @@ func TestRefusedStatusIsRetriedWithoutWithdrawal(t *testing.T) {
 	}
 }
 
-func TestOtherTokensAreNotUsed(t *testing.T) {
-	for id, denial := range map[string]error{"node": acl.ErrNotFound, "remote": acl.ErrNotFound} {
+func TestAliasWithDeletedTokenReportsNoFailedLookup(t *testing.T) {
+	for _, serviceID := range []string{"web", ""} {
+		withJob(t, func(b *fixture) {
+			b.must(b.RegisterCheck(b.t.Context(), &catalog.CheckDefinition{Name: "db", ServiceID: serviceID, AliasNode: "other"}, "job"))
+			b.runner.report("db", catalog.Passing, "")
+			b.wantInCatalog(catalog.Passing, "db")
+			b.mem.refuseStatus(nil)
+			b.refuseRegistrations(acl.ErrNotFound, nil)
+			b.runner.report("db", catalog.Critical, "ACL not found")
+			time.Sleep(10 * time.Minute)
+			b.wantInCatalog(catalog.Passing, "db")
+		})
+	}
+}
+
+func TestCatalogFollowsNodeCheckWhoseTokenIsDenied(t *testing.T) {
+	for _, denial := range []error{acl.ErrNotFound, &acl.Denial{Resource: acl.Node, Name: "node1", Access: acl.Write}} {
 		withJob(t, func(b *fixture) {
 			b.mem.refuseStatus(nil)
 			b.refuseRegistrations(denial, nil)
-			b.runner.report(id, catalog.Critical, "")
+			for _, status := range []string{catalog.Critical, catalog.Warning, catalog.Passing} {
+				b.runner.report("node", status, "")
+				b.wantInCatalog(status, "node")
+			}
+		})
+	}
+}
+
+func TestOtherTokensNeverAddANodeCheck(t *testing.T) {
+	for _, response := range []error{nil, errOldServer, acl.ErrNotFound} {
+		withJob(t, func(b *fixture) {
+			b.mem.refuseStatus(response)
+			b.refuseRegistrations(acl.ErrNotFound, nil)
+			b.must(b.RegisterCheck(b.t.Context(), httpNamed("new"), "job"))
+			b.runner.report("new", catalog.Critical, "")
 			time.Sleep(10 * time.Minute)
-			b.wantInCatalog(catalog.Passing, id)
+			if c := b.mem.check("new"); c != nil {
+				b.t.Errorf("after the response %v, the catalog has %+v", response, c)
+			}
 		})
 	}
 }

@@ -33,7 +33,8 @@ func fallbacks() []fallback {
 		(*table).maintenanceWithOtherTokens,
 		(*table).deregisterWithAgentToken,
 		(*table).registerWithoutOverrides,
-		(*table).setServiceCheckStatus, // first, because a denied registration could use up the agent token's rate quota
+		(*table).setNodeCheckStatus,
+		(*table).setServiceCheckStatus, // before the next, whose denial could use up the agent token's rate quota
 		(*table).registerCheckWithOtherTokens,
 		(*table).withdrawInstance,
 	}

@@ -33,6 +33,7 @@ func TestSetCheckStatus(t *testing.T) {
 	for name, tt := range map[string]struct {
 		before, during state.Command
 		nodeID, status string
+		ofNode         bool
 		want           rpc.Code
 	}{
 		"own check":         {},
@@ -41,7 +42,10 @@ func TestSetCheckStatus(t *testing.T) {
 		"no node":           {before: &catalog.Deregister{Node: "n"}, want: rpc.NotFound},
 		"no agent":          {before: &catalog.Deregister{Node: "n", CheckID: catalog.SerfHealth}, want: rpc.NotFound},
 		"no check":          {before: remove, want: rpc.NotFound},
-		"node check":        {before: register("", catalog.TypeTTL, none), want: rpc.NotFound},
+		"node check":        {before: register("", catalog.TypeTTL, none), ofNode: true},
+		"moved to the node": {before: register("", catalog.TypeTTL, none), want: rpc.NotFound},
+		"of a service":      {ofNode: true, want: rpc.NotFound},
+		"like serfHealth":   {before: register("", "", none), ofNode: true, want: rpc.NotFound},
 		"maintenance":       {before: register("web", catalog.TypeMaintenance, none), want: rpc.NotFound},
 		"external check":    {before: register("web", catalog.TypeTCP, catalog.CheckTarget{TCP: "web:80"}), want: rpc.NotFound},
 		"evicted":           {before: &evictCheckedNode{}, want: rpc.Conflict},
@@ -68,6 +72,9 @@ func TestSetCheckStatus(t *testing.T) {
 			s := &services{catalog: &catalog.Service{Log: &racingLog{log, func() { apply(tt.during) }}}}
 			r := &catalog.SetCheckStatus{Node: "n", NodeID: cmp.Or(tt.nodeID, checkedNodeID), ServiceID: "web", CheckID: "c",
 				Status: cmp.Or(tt.status, catalog.Critical), Output: "down"}
+			if tt.ofNode {
+				r.ServiceID = ""
+			}
 			first, _ := r.Classify(log.DB().Read())
 			_, err = s.setCheckStatus(t.Context(), acl.AllowAll(), r)
 			if (err == nil) != (tt.want == "") || (err != nil && rpc.CodeOf(err) != tt.want) {
