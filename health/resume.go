@@ -16,8 +16,6 @@ type Resume struct {
 	WasHealthy bool
 	// Retained means that Check.Status is the status from before the restart.
 	Retained bool
-	// NewTarget means that Check.Status is that of another target. It waives the failure thresholds until the first success.
-	NewTarget bool
 }
 
 // firstDelay returns a random time until the first run, which is less than limit.

@@ -42,7 +42,7 @@ func (c *check) inherit(old *check) {
 	c.hadOutput = old.hadOutput && bytes.Equal(old.hash, c.hash)
 	if c.row.Status != catalog.Critical && !sameTarget(old.def, c.def) {
 		c.resumed.pending = true
-		c.resumed.Resume = health.Resume{Within: newTargetDelay, NewTarget: true}
+		c.resumed.Resume = health.Resume{Within: newTargetDelay}
 	}
 }
 

@@ -171,7 +171,7 @@ func TestHealthComesFromOwnChecks(t *testing.T) {
 			a.register(probed("web", "web:2"))
 			a.expect("web", 15*time.Second, true)
 			moved := probed("web", "web:1")
-			moved.Check.Interval, moved.Check.FailuresBeforeCritical = catalog.Duration(time.Hour), 3
+			moved.Check.Interval = catalog.Duration(time.Hour)
 			a.register(moved)
 		},
 		"the ID of a passing check moves": func(a *liveAgent) {
@@ -222,6 +222,28 @@ func TestHealthyInstanceStaysWhileItsCheckChanges(t *testing.T) {
 		if got := sortedKeys(a.Checks()); !slices.Equal(got, []string{"up", "up:api"}) {
 			a.t.Errorf("the agent has the checks %v", got)
 		}
+	})
+}
+
+func TestThresholdAppliesToANewTarget(t *testing.T) {
+	withLiveAgent(t, func(a *liveAgent) {
+		moveTo := func(address string) {
+			d := probed("web", address)
+			d.Check.FailuresBeforeCritical = 3
+			a.down.Store(address, true)
+			a.register(d)
+			time.Sleep(3 * time.Second)
+			if !a.discoverable("web") {
+				a.t.Fatalf("the first failure of %s took the instance out of discovery", address)
+			}
+		}
+		a.register(probed("web", "web:1"))
+		a.expect("web", 15*time.Second, true)
+		moveTo("web:2")
+		a.down.Delete("web:2")
+		a.expect("web", 0, true)
+		moveTo("web:3")
+		a.expect("web", 20*time.Second, false)
 	})
 }
 
