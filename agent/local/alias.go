@@ -34,8 +34,8 @@ func (s aliasSource) Aliased(ctx context.Context, q health.AliasQuery) (health.A
 	}
 	state.Found = true
 	for _, id := range sortedKeys(e.checks) {
-		if id != q.Check {
-			state.Checks = append(state.Checks, e.checks[id].row)
+		if c := e.checks[id]; id != q.Check && !s.table.aliasesServiceOf(c, q.Check) {
+			state.Checks = append(state.Checks, c.row)
 		}
 	}
 	state.Checks = append(state.Checks, s.table.aliasedNodeChecks()...)
@@ -61,6 +61,13 @@ func (t *table) aliasedNodeChecks() []*catalog.Check {
 		}
 	}
 	return t.aliased
+}
+
+// aliasesServiceOf reports whether c is a local alias of the service that has the check id. If that check mirrored c in turn, each
+// would keep the other critical, as between a sidecar and a service that aliases it.
+func (t *table) aliasesServiceOf(c *check, id string) bool {
+	other := t.check(id)
+	return other != nil && other.row.ServiceID != "" && t.isLocalAlias(c) && c.def.AliasService == other.row.ServiceID
 }
 
 // isLocalAlias reports whether a registered check is an alias of this node or of one of its services.

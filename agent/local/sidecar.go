@@ -39,7 +39,26 @@ func (s *sidecarPlanner) withSidecar(r registration, used portSet) ([]registrati
 	if err := d.Validate(); err != nil {
 		return nil, err
 	}
-	return []registration{r, {def: d.Normalized(), token: r.token, source: r.source, parent: r.def.ID, replace: r.replace}}, nil
+	d = s.withAlias(d.Normalized(), r.def.ID)
+	return []registration{r, {def: d, token: r.token, source: r.source, parent: r.def.ID, replace: r.replace}}, nil
+}
+
+// withAlias adds an alias of its service to a normalized sidecar that has none. The mesh would otherwise route to a dead or drained
+// instance. The other checks keep their IDs, which heartbeats use.
+func (s *sidecarPlanner) withAlias(d *catalog.ServiceDefinition, serviceID string) *catalog.ServiceDefinition {
+	for _, c := range d.Checks {
+		if c.Type() == catalog.TypeAlias && c.AliasService == serviceID && s.isLocalNode(c.AliasNode) {
+			return d
+		}
+	}
+	alias := sidecarAlias(serviceID)
+	alias.ID = "service:" + d.ID + ":alias"
+	d.Checks = append(d.Checks, alias)
+	return d.Normalized()
+}
+
+func sidecarAlias(serviceID string) *catalog.CheckDefinition {
+	return &catalog.CheckDefinition{Name: "Connect Sidecar Aliasing " + serviceID, AliasService: serviceID}
 }
 
 func sidecarID(serviceID string) string { return serviceID + "-sidecar-proxy" }
@@ -85,7 +104,7 @@ func sidecarDefinition(parent *catalog.ServiceDefinition) *catalog.ServiceDefini
 func sidecarChecks(d *catalog.ServiceDefinition, serviceID string) []*catalog.CheckDefinition {
 	return []*catalog.CheckDefinition{
 		{Name: sidecarCheckName, TCP: hostPort(firstOf(d.Address, loopback), d.Port), Interval: sidecarInterval},
-		{Name: "Connect Sidecar Aliasing " + serviceID, AliasService: serviceID},
+		sidecarAlias(serviceID),
 	}
 }
 

@@ -1,7 +1,9 @@
 package local
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"lictor/catalog"
 )
@@ -86,4 +88,51 @@ func TestDefaultCheckFollowsAddress(t *testing.T) {
 	b.expectDials(listeningCheck, "127.0.0.1:21000", "10.0.0.2:21000")
 	b.must(b.Reload(at("10.0.0.3"), Settings{}))
 	b.expectDials(listeningCheck, "127.0.0.1:21000", "10.0.0.3:21000")
+}
+
+func TestSidecarGetsAnAliasOfItsService(t *testing.T) {
+	const own, added = "service:web-sidecar-proxy", "service:web-sidecar-proxy:alias"
+	for name, tt := range map[string]struct {
+		check *catalog.CheckDefinition
+		want  []string
+	}{
+		"default checks":          {nil, []string{own + ":1", own + ":2"}},
+		"own check":               {ttl(time.Hour), []string{own, added}},
+		"own alias":               {&catalog.CheckDefinition{AliasService: "web"}, []string{own}},
+		"own alias with the node": {&catalog.CheckDefinition{AliasService: "web", AliasNode: "node1"}, []string{own}},
+		"alias of another node":   {&catalog.CheckDefinition{AliasService: "web", AliasNode: "other"}, []string{own, added}},
+		"alias of a database":     {&catalog.CheckDefinition{AliasService: "db"}, []string{own, added}},
+	} {
+		b := open(t, nil)
+		b.register(webAt("", catalog.ServiceDefinition{Check: tt.check}))
+		if got := sortedKeys(b.Checks()); !slices.Equal(got, tt.want) {
+			t.Errorf("%s: the checks are %v, want %v", name, got, tt.want)
+		}
+		b.Stop()
+	}
+}
+
+func TestSidecarWithOwnCheckFollowsItsService(t *testing.T) {
+	const sidecar = "web-sidecar-proxy"
+	for _, mutual := range []bool{false, true} {
+		withLiveAgent(t, func(a *liveAgent) {
+			d := webAt("", catalog.ServiceDefinition{Check: &catalog.CheckDefinition{TCP: "proxy:1", Interval: sidecarInterval}})
+			d.Check = probe("", "web:1")
+			if mutual {
+				d.Checks = []*catalog.CheckDefinition{{AliasService: sidecar}}
+			}
+			a.register(d)
+			a.expect(sidecar, 15*time.Second, true)
+			for _, target := range []string{"web:1", "proxy:1"} {
+				a.down.Store(target, true)
+				a.expect(sidecar, 15*time.Second, false)
+				a.expect("web", 0, target == "proxy:1" && !mutual)
+				a.down.Delete(target)
+				a.expect(sidecar, 15*time.Second, true)
+				a.expect("web", 0, true)
+			}
+			a.must(a.SetServiceMaintenance(a.t.Context(), "web", true, "", ""))
+			a.expect(sidecar, 0, false)
+		})
+	}
 }
