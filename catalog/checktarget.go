@@ -3,10 +3,14 @@ package catalog
 import (
 	"cmp"
 	"reflect"
+
+	"lictor/internal/state"
 )
 
+const externalNodeKey = "external-node"
+
 // IsExternal reports whether the node has consul-esm's marker for a node without an agent.
-func (n *Node) IsExternal() bool { return n.Meta["external-node"] == "true" }
+func (n *Node) IsExternal() bool { return n.Meta[externalNodeKey] == "true" }
 
 // CheckDefinition returns the definition that runs the check. It has no ID, name or status.
 func (t *CheckTarget) CheckDefinition() *CheckDefinition { return new(t.definition()) }
@@ -60,7 +64,7 @@ func (t *CheckTarget) DropThresholds() {
 // Otherwise registering a healthy external service again would make it critical until its next check.
 func (s *Service) keepExternalStatus(r *Register) {
 	tx := s.Log.DB().ReadUnwatched()
-	if n := FindNode(tx, r.Node); n == nil || !n.IsExternal() || s.RunsExternalChecks == nil || !s.RunsExternalChecks() {
+	if !s.runsChecksOf(tx, r.Node) {
 		return
 	}
 	for _, c := range append([]*Check{r.Check}, r.Checks...) {
@@ -72,3 +76,11 @@ func (s *Service) keepExternalStatus(r *Register) {
 		}
 	}
 }
+
+// runsChecksOf reports whether the servers run the network checks of a node.
+func (s *Service) runsChecksOf(tx *state.Tx, node string) bool {
+	n := FindNode(tx, node)
+	return n != nil && n.IsExternal() && s.runsExternalChecks()
+}
+
+func (s *Service) runsExternalChecks() bool { return s.RunsExternalChecks != nil && s.RunsExternalChecks() }

@@ -38,6 +38,7 @@ type Service struct {
 
 // Register serves RegisterMethod. It needs no node:write to repeat a node unchanged.
 func (s *Service) Register(ctx context.Context, az acl.Authorizer, r *Register) (bool, error) {
+	s.protectExternalChecks(r)
 	if err := s.AuthorizeRegister(az, r); err != nil {
 		return false, err
 	}

@@ -9,7 +9,6 @@ import (
 
 	"lictor/catalog"
 	"lictor/catalog/checkrule"
-	"lictor/catalog/clusterreg"
 	"lictor/health"
 	"lictor/internal/state"
 )
@@ -71,7 +70,6 @@ func (s *checkSet) replace(tx *state.Tx, wanted map[string]assignedCheck) {
 	defer s.mu.Unlock()
 	for key, running := range s.checks {
 		if c, ok := wanted[key]; !ok || !reflect.DeepEqual(c.check, running.check) {
-			s.warnIfUnmarked(tx, running.check)
 			s.scheduler.Remove(key)
 			delete(s.checks, key)
 			delete(s.pending, key)
@@ -84,14 +82,6 @@ func (s *checkSet) replace(tx *state.Tx, wanted map[string]assignedCheck) {
 			s.start(key, c.check, catalog.FindCheck(tx, c.node, c.id).Status)
 		}
 		s.checks[key].standby = c.standby
-	}
-}
-
-// warnIfUnmarked warns if a check stops because a registration replaced its node's metadata, which is easily done by mistake.
-func (s *checkSet) warnIfUnmarked(tx *state.Tx, c check) {
-	if n := catalog.FindNode(tx, c.node); n != nil && !n.IsExternal() && n.Node != clusterreg.Node && catalog.FindCheck(tx, c.node, c.id) != nil {
-		s.conf.Log.Warn("stopped an external check, which keeps its last status, because its node no longer has the metadata external-node=true: "+
-			"repeat NodeMeta or set SkipNodeUpdate in every registration", "node", c.node, "check", c.id)
 	}
 }
 

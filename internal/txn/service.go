@@ -57,6 +57,7 @@ func (s *Service) registration(node string, i *catalog.Instance) *catalog.Regist
 // Write serves WriteMethod. Failed operations are reported in the Response; the error is for failures of the whole request.
 func (s *Service) Write(ctx context.Context, az acl.Authorizer, ops *Ops) (Response, error) {
 	s.skipFinishedDeletes(az, *ops)
+	s.protectExternalChecks(*ops)
 	if errs := s.validateAndAuthorize(az, *ops); errs != nil {
 		return Response{Errors: errs}, nil
 	}

@@ -244,7 +244,10 @@ func TestRegisteringAnExternalServiceAgain(t *testing.T) {
 			t.Error("an unchanged registration reset the status")
 		}
 		n.putOK("/v1/catalog/register", `{`+service+`}`)
-		c.Eventually("the server warns", func() bool { return strings.Contains(n.log.String(), "no longer has the metadata") })
+		c.Sleep(5 * time.Second)
+		target.Close()
+		c.Sleep(time.Minute)
+		c.Eventually("the check still runs", func() bool { return c.allChecks("db", catalog.Critical, 1) })
 	})
 }
 
