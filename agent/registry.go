@@ -12,7 +12,7 @@ func (a *Agent) newRegistry() registry.Registry {
 	}
 	all := a.withClusterRegistration(local)
 	if !a.acls.Guards() {
-		return all
+		return &registry.Unguarded{Registry: all, Local: local}
 	}
 	return &registry.Guarded{Registry: all, Local: local, Owners: a.local, Servers: a.acls.AskServers}
 }

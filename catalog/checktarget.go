@@ -83,4 +83,6 @@ func (s *Service) runsChecksOf(tx *state.Tx, node string) bool {
 	return n != nil && n.IsExternal() && s.runsExternalChecks()
 }
 
-func (s *Service) runsExternalChecks() bool { return s.RunsExternalChecks != nil && s.RunsExternalChecks() }
+func (s *Service) runsExternalChecks() bool {
+	return s.RunsExternalChecks != nil && s.RunsExternalChecks()
+}

@@ -98,12 +98,12 @@ func TestNodeWithRunningChecksStaysExternal(t *testing.T) {
 		stored, requested []*Check
 		given, want       meta
 	}{
-		"omitted":           {stored: probes, want: meta{"external-node": "true"}},
-		"other keys":        {stored: probes, given: meta{"rack": "b"}, want: meta{"external-node": "true", "rack": "b"}},
-		"with first check":  {requested: probes, want: meta{"external-node": "true"}},
-		"false":             {stored: probes, given: meta{"external-node": "false"}, want: meta{"external-node": "false"}},
-		"none to run": {stored: []*Check{check("c", Passing, "")}},
-		"no server runs":    {disabled: true, stored: probes},
+		"omitted":          {stored: probes, want: meta{"external-node": "true"}},
+		"other keys":       {stored: probes, given: meta{"rack": "b"}, want: meta{"external-node": "true", "rack": "b"}},
+		"with first check": {requested: probes, want: meta{"external-node": "true"}},
+		"false":            {stored: probes, given: meta{"external-node": "false"}, want: meta{"external-node": "false"}},
+		"none to run":      {stored: []*Check{check("c", Passing, "")}},
+		"no server runs":   {disabled: true, stored: probes},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newExternalStore(t, !tt.disabled)

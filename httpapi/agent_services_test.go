@@ -44,6 +44,15 @@ func (r *fakeRegistry) Services() map[string]*catalog.Instance { return r.servic
 func (r *fakeRegistry) Checks() map[string]*catalog.Check      { return r.checks }
 func (r *fakeRegistry) CheckRow(id string) *catalog.Check      { return r.checks[id] }
 
+func (r *fakeRegistry) TakenChecks(d *catalog.CheckDefinition) []*catalog.Check {
+	if c := r.checks[d.Identity()]; c != nil {
+		return []*catalog.Check{c}
+	}
+	return nil
+}
+
+func (r *fakeRegistry) Followers(string) []string { return nil }
+
 func (r *fakeRegistry) Service(id string) (*catalog.Instance, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -133,27 +133,35 @@ func (c *Checks) rejectReservedCheckID(r *report) {
 	}
 }
 
-// separateCheckIDs renames each check whose ID a later check of another service or of the node has, so that both run. Call it before
-// lastByID, which changes the positions that lead to a definition's file.
-func (c *Checks) separateCheckIDs(r *report) {
+// separateCheckIDs renames each check whose ID a later check of another service or of the node has, or any later check in another
+// letter case, so that both run. Call it before lastByID, which changes the positions that lead to a definition's file.
+func (c *Checks) separateCheckIDs() {
+	type identity struct{ id, serviceID string }
 	all := c.definedChecks()
-	owners := map[string]string{} // service IDs by check ID
+	owners := map[string]identity{} // by lower-case ID, as the catalog compares them
 	for _, d := range all {
-		owners[d.id] = d.serviceID
-	}
-	taken := func(id string) bool {
-		_, found := owners[id]
-		return found
+		owners[strings.ToLower(d.id)] = identity{d.id, d.serviceID}
 	}
 	for _, d := range all {
-		if d.id == "" || owners[d.id] == d.serviceID {
+		own := identity{d.id, d.serviceID}
+		if d.id == "" || owners[strings.ToLower(d.id)] == own {
 			continue
 		}
+		id := catalog.DisplacedCheckID(d.id, d.serviceID, func(id string) bool {
+			owner, found := owners[strings.ToLower(id)]
+			return found && owner != own // a service that repeats an ID replaces its own check
+		})
+		d.definition.ID, owners[strings.ToLower(id)] = id, own
+		c.Revived = append(c.Revived, fmt.Sprintf("the check %q, which runs as %q", d.id, id))
 		if d.definition.Type() == catalog.TypeTTL {
-			r.warnKey(d.key, "loses the TTL check %q to a later check with that ID: give each check its own ID", d.id)
-			continue
+			c.follow(id, d.id)
 		}
-		d.definition.ID = catalog.DisplacedCheckID(d.id, d.serviceID, taken)
-		c.Revived = append(c.Revived, fmt.Sprintf("the check %q, which runs as %q", d.id, d.definition.ID))
 	}
+}
+
+func (c *Checks) follow(id, heartbeatID string) {
+	if c.Follows == nil {
+		c.Follows = map[string]string{}
+	}
+	c.Follows[id] = heartbeatID
 }

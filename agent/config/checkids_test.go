@@ -25,6 +25,8 @@ func TestEveryConfiguredCheckRuns(t *testing.T) {
 		{`service { name = "w" check { id = "up" %1 } check { id = "up" %2 } }`, "service:w:1=1 up=2", 1},
 		{`service { connect { sidecar_service { check $1 check $2 } } name = "w" }`, "service:w-sidecar-proxy:1=1 service:w-sidecar-proxy=2", 1},
 		{a + b, "up:a=1 up=2", 1},
+		{a + `service { name = "b" check { id = "UP" %2 } }`, "up:a=1 UP=2", 1},
+		{`service { name = "a" checks { id = "up" %1 } checks { id = "Up" %2 } checks { id = "UP" %3 } }`, "up:a=1 Up:a:a=2 UP=3", 2},
 		{a + b + `service { name = "a" }`, "up=2", 0},
 		{a + `service { name = "b" connect { sidecar_service { check { id = "up" %2 } } } }`, "up:a=1 up=2", 1},
 		{a + b + `check { name = "up:a" service_id = "a" %3 }`, "up:a:a=1 up=2 up:a=3", 1},
@@ -45,11 +47,11 @@ func TestEveryConfiguredCheckRuns(t *testing.T) {
 	}
 }
 
-func TestSharedTTLCheckIDIsNamed(t *testing.T) {
+func TestRenamedTTLCheckFollowsItsID(t *testing.T) {
 	const text = `service { name = "a" check { id = "up" ttl = "1s" } } service { name = "b" check { id = "up" ttl = "1s" } }`
-	l := mustLoad(t, Options{Dev: true, Fragments: []string{text}})
-	if got := strings.Join(l.Warnings, "\n"); !strings.Contains(got, `services[0]: loses the TTL check "up"`) {
-		t.Errorf("got warnings %q", got)
+	checks := mustLoad(t, Options{Dev: true, Fragments: []string{text}}).Config.Checks
+	if id := checks.Services[0].Checks[0].ID; id != "up:a" || len(checks.Follows) != 1 || checks.Follows[id] != "up" {
+		t.Errorf("the first check has the ID %q, and the followers are %v", id, checks.Follows)
 	}
 }
 

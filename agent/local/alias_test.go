@@ -49,7 +49,7 @@ func TestAliasRecoversWhenCheckMovesAway(t *testing.T) {
 		b.register(&catalog.ServiceDefinition{Name: "web"})
 		b.register(&catalog.ServiceDefinition{Name: "db"})
 		b.register(&catalog.ServiceDefinition{Name: "proxy", Check: &catalog.CheckDefinition{AliasService: "web"}})
-		for _, step := range []struct{ service, want string }{{"web", catalog.Critical}, {"db", catalog.Passing}} {
+		for _, step := range []struct{ service, want string }{{"", catalog.Critical}, {"db", catalog.Passing}} {
 			d := &catalog.CheckDefinition{Name: "c", ServiceID: step.service, TTL: catalog.Duration(time.Hour)}
 			b.must(b.RegisterCheck(b.t.Context(), d, ""))
 			b.expectStatus(step.want, "service:proxy")

@@ -219,8 +219,7 @@ func TestScopeGrowsWhileWaiting(t *testing.T) {
 	onDisk(t, func(t *testing.T, d *diskFixture) {
 		changes := d.relatedChanges()
 		finish := d.beginHung(changes["replace"])
-		deregistered := begin(changes["deregister"])
-		moved := begin(d.put(withCheck("db", 3, "new")))
+		moved := begin(d.put(withCheck("db", 3, "new"))) // will displace the check that web is about to get
 		released := make(chan struct{})
 		d.beforeSync(func(path string) error {
 			if strings.HasPrefix(path, d.persister.disk.servicePath("db")) {
@@ -229,11 +228,12 @@ func TestScopeGrowsWhileWaiting(t *testing.T) {
 			return nil
 		})
 		finish()
-		if len(deregistered) != 0 {
-			t.Error("the deregistration removed a check that another change has locked")
+		drained := begin(changes["maintenance"])
+		if len(drained) != 0 {
+			t.Error("the registration did not lock the service whose check it displaces")
 		}
 		close(released)
-		d.must(errors.Join(<-moved, <-deregistered))
+		d.must(errors.Join(<-moved, <-drained))
 		d.wantConsistent()
 	})
 }

@@ -17,7 +17,7 @@ func (s *registrar) RegisterCheck(ctx context.Context, d *catalog.CheckDefinitio
 		return err
 	}
 	affected := func() []key { return s.table.checkKeys(d) }
-	return s.changeAndSync(ctx, affected, func() error { return s.addCheck(d, token, API) })
+	return s.changeAndSync(ctx, affected, func() error { return s.addCheck(d, token, API, "") })
 }
 
 // refuseReservedCheck refuses the ID of the check that the leader maintains for each node. A service's token could otherwise
@@ -34,8 +34,8 @@ func refuseReservedCheck(checks ...*catalog.CheckDefinition) error {
 // isNodesCheck reports whether the catalog, which ignores the case of IDs, takes an ID for that of the node's own check.
 func isNodesCheck(id string) bool { return strings.EqualFold(id, serfHealth) }
 
-// addCheck persists a check, adds it to the table and starts it. The caller holds the ID locks.
-func (s *registrar) addCheck(d *catalog.CheckDefinition, token string, source Source) error {
+// addCheck persists a check, adds it to the table and starts it. follows is check.follows. The caller holds the ID locks.
+func (s *registrar) addCheck(d *catalog.CheckDefinition, token string, source Source, follows string) error {
 	svc, _ := s.Service(d.ServiceID)
 	if d.ServiceID != "" && svc == nil {
 		return missingService(d.ServiceID)
@@ -46,7 +46,7 @@ func (s *registrar) addCheck(d *catalog.CheckDefinition, token string, source So
 	if err := s.makeRoom(d, source); err != nil {
 		return err
 	}
-	c := &check{def: d, row: checkOf(d, s.Node.Node, svc, true), standalone: true}
+	c := &check{def: d, row: checkOf(d, s.Node.Node, svc, true), standalone: true, follows: follows}
 	c.source, c.token = source, firstOf(d.Token, token)
 	if source == File {
 		if err := s.persister.write(d.ServiceID, fileUpdate{key: key{checkKind, d.ID}}); err != nil {

@@ -1,33 +1,79 @@
 package local
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"lictor/catalog"
 )
 
-// A check is displaced when a check of another service takes its ID. It then continues under catalog.DisplacedCheckID, because its
-// service would otherwise always pass. Package config has already separated the IDs within the configuration.
+// A check is displaced when a check of another service takes its ID, or any check takes it in another letter case, which the catalog
+// ignores. It then continues under catalog.DisplacedCheckID, because its service would otherwise always pass. A displaced TTL check
+// follows the heartbeats to its former ID. Package config has already separated the IDs within the configuration.
 
-// isDisplacedBy reports whether a check must continue under another ID when next takes its own. Heartbeats address a TTL check by its
-// ID, so it moves instead. So does a node check from the API: registering it again with a service corrects a missing ServiceID.
+// foldID returns the form in which the catalog compares IDs.
+func foldID(id string) string { return strings.ToLower(id) }
+
+// isDisplacedBy reports whether a check must continue under another ID when next takes its own, in any letter case. A node check from
+// the API moves instead: registering it again with a service corrects a missing ServiceID.
 func (c *check) isDisplacedBy(next *catalog.CheckDefinition) bool {
-	if c.row.ServiceID == next.ServiceID || c.row.Type == catalog.TypeTTL || c.row.Type == maintenanceType {
+	sameService := c.row.ServiceID == next.ServiceID
+	switch {
+	case c.row.Type == maintenanceType:
 		return false
+	case c.row.CheckID != next.ID:
+		return sameService || foldID(c.row.ServiceID) != foldID(next.ServiceID) // the catalog has one instance for cart and CART
 	}
-	return c.row.ServiceID != "" || c.source == File
+	return !sameService && (c.row.ServiceID != "" || c.source == File)
 }
 
 // isLeftover reports whether the next registration of the check's service removes it. Otherwise a check that nobody knows of could
 // keep a healthy instance critical for good.
 func (c *check) isLeftover() bool { return c.displacedFrom != "" || c.cannotRun }
 
+// heartbeatID returns the ID that the application of a TTL check knows, or "" for another check.
+func (c *check) heartbeatID() string {
+	if c.row.Type != catalog.TypeTTL {
+		return ""
+	}
+	return cmp.Or(c.follows, c.row.CheckID)
+}
+
+// displacedBy returns the checks that the registration of d displaces.
+func (t *table) displacedBy(d *catalog.CheckDefinition) (all []*check) {
+	for _, id := range t.spellings[foldID(d.ID)] {
+		if c := t.check(id); c.isDisplacedBy(d) {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// TakenChecks returns the checks whose ID the registration of d would take, and so replace or rename. The rows are shared and must
+// not be modified.
+func (s *inventory) TakenChecks(d *catalog.CheckDefinition) (rows []*catalog.Check) {
+	d = normalizeCheck(d)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, id := range s.table.spellings[foldID(d.ID)] {
+		if c := s.table.check(id); id == d.ID || c.isDisplacedBy(d) {
+			rows = append(rows, c.row)
+		}
+	}
+	return rows
+}
+
 // displacedID returns the ID under which a check continues if it is displaced.
 func (t *table) displacedID(c *check) string {
-	return catalog.DisplacedCheckID(c.row.CheckID, c.row.ServiceID, func(id string) bool {
+	isOther := func(id string) bool {
 		other := t.check(id) // a registration that has failed may have displaced c already
-		return other != nil && (other.displacedFrom != c.row.CheckID || other.row.ServiceID != c.row.ServiceID)
+		return other.displacedFrom != c.row.CheckID || other.row.ServiceID != c.row.ServiceID
+	}
+	return catalog.DisplacedCheckID(c.row.CheckID, c.row.ServiceID, func(id string) bool {
+		return slices.ContainsFunc(t.spellings[foldID(id)], isOther)
 	})
 }
 
@@ -45,10 +91,11 @@ func (t *table) displaced(d *catalog.CheckDefinition) (all []*check) {
 	return all
 }
 
-// checkKeys returns the keys that the registration of a check may modify.
+// checkKeys returns the keys that the registration of a check may modify. The folded ID orders the registrations of all spellings.
 func (t *table) checkKeys(d *catalog.CheckDefinition) []key {
-	keys := checkScope(d.ID, d.ServiceID)()
-	if old := t.check(d.ID); old != nil && old.isDisplacedBy(d) {
+	keys := append(checkScope(d.ID, d.ServiceID)(), key{checkKind, foldID(d.ID)})
+	for _, old := range t.displacedBy(d) {
+		keys = append(keys, key{checkKind, old.row.CheckID})
 		keys = append(keys, checkScope(t.displacedID(old), old.row.ServiceID)()...)
 	}
 	for _, c := range t.displaced(d) {
@@ -61,20 +108,28 @@ func (t *table) checkKeys(d *catalog.CheckDefinition) []key {
 func (c *check) renamed(id string) *check {
 	def, row := *c.def, *c.row
 	def.ID, def.CheckID, row.CheckID = id, "", id
-	next := &check{def: &def, row: &row, standalone: c.standalone, displacedFrom: c.row.CheckID}
+	next := &check{def: &def, row: &row, standalone: c.standalone, displacedFrom: c.row.CheckID, follows: c.heartbeatID()}
 	next.source, next.token, next.cannotRun = c.source, c.token, c.cannotRun
-	next.hasResult, next.failed = c.hasResult, c.failed
+	next.hasResult, next.failed, next.expires = c.hasResult, c.failed, c.expires
 	return next
 }
 
-// makeRoom displaces the check that has next's ID, if that is necessary. The caller holds the ID locks.
+// makeRoom displaces the checks that have next's ID, if that is necessary. The caller holds the ID locks.
 func (s *registrar) makeRoom(next *catalog.CheckDefinition, source Source) error {
 	s.mu.Lock()
-	old := s.table.check(next.ID)
-	if old == nil || !old.isDisplacedBy(next) || (old.source == File && source == File) {
-		s.mu.Unlock()
-		return nil
+	all := slices.DeleteFunc(s.table.displacedBy(next), func(old *check) bool { return old.source == File && source == File })
+	s.mu.Unlock()
+	for _, old := range all {
+		if err := s.displace(old, next); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+// displace registers a check again under another ID. The caller holds the ID locks.
+func (s *registrar) displace(old *check, by *catalog.CheckDefinition) error {
+	s.mu.Lock()
 	c := old.renamed(s.table.displacedID(old))
 	s.mu.Unlock()
 	if c.source == API {
@@ -83,39 +138,72 @@ func (s *registrar) makeRoom(next *catalog.CheckDefinition, source Source) error
 		}
 	}
 	s.logDisplacement(c)
-	return s.installCheck(c)
+	if err := s.installCheck(c); err != nil || c.displacedFrom == by.ID {
+		return err
+	}
+	return s.removeCheck(c.displacedFrom) // here, another spelling does not replace it
 }
 
 func (s *inventory) logDisplacement(c *check) {
-	s.Log.Info("renamed a check, because a check of another service uses its ID", "check", c.displacedFrom, "service", c.row.ServiceID, "to", c.row.CheckID)
+	s.Log.Info("renamed a check, because another check uses its ID", "check", c.displacedFrom, "service", c.row.ServiceID, "to", c.row.CheckID)
 }
 
-// displaceStored renames the persisted checks whose IDs the configuration gives to other services, in files and on disk.
+// withDistinctChecks returns the registration with another ID for each check whose ID a later one has in another letter case.
+func (r registration) withDistinctChecks() registration {
+	last := make(map[string]string, len(r.def.Checks)) // spellings by folded ID
+	for _, d := range r.def.Checks {
+		last[foldID(d.ID)] = d.ID
+	}
+	isRespelled := func(d *catalog.CheckDefinition) bool { return last[foldID(d.ID)] != d.ID }
+	if !slices.ContainsFunc(r.def.Checks, isRespelled) {
+		return r
+	}
+	follows := map[string]string{}
+	maps.Copy(follows, r.follows)
+	r.def, r.follows = r.def.Normalized(), follows // a copy
+	for _, d := range r.def.Checks {
+		if !isRespelled(d) {
+			continue
+		}
+		id := catalog.DisplacedCheckID(d.ID, d.ServiceID, func(id string) bool { return last[foldID(id)] != "" })
+		if d.Type() == catalog.TypeTTL {
+			follows[id] = d.ID
+		}
+		d.ID, d.CheckID, last[foldID(id)] = id, "", id
+	}
+	return r
+}
+
+// displaceStored renames the persisted checks whose IDs the configuration or another persisted check takes, in files and on disk.
 func (l loader) displaceStored(p *plan, files []*checkFile) error {
-	configured := map[string]*catalog.CheckDefinition{}
+	holders := map[string]*catalog.CheckDefinition{} // by folded ID
+	for _, f := range files {
+		holders[foldID(f.id())] = f.definition()
+	}
 	for _, r := range p.services {
 		for _, d := range r.def.Checks {
-			configured[d.ID] = d
+			holders[foldID(d.ID)] = d
 		}
 	}
 	for _, d := range p.checks {
-		configured[d.ID] = d
-	}
-	taken := func(id string) bool {
-		return configured[id] != nil || slices.ContainsFunc(files, func(f *checkFile) bool { return f.id() == id })
+		holders[foldID(d.ID)] = d
 	}
 	for i, f := range files {
-		old := &check{def: f.definition(), row: f.Check}
-		old.source, old.token = API, f.Token
-		if next := configured[f.id()]; next == nil || !old.isDisplacedBy(next) {
+		old, holder := f.check(), holders[foldID(f.id())]
+		if !old.isDisplacedBy(holder) {
 			continue
 		}
-		c := old.renamed(catalog.DisplacedCheckID(f.id(), f.Check.ServiceID, taken))
-		if err := l.persister.persistCheck(c); err != nil {
+		c := old.renamed(catalog.DisplacedCheckID(f.id(), f.Check.ServiceID, func(id string) bool { return holders[foldID(id)] != nil }))
+		err := l.persister.persistCheck(c)
+		if err == nil && holder.ID != f.id() {
+			err = l.discardCheck(f.id())
+		}
+		if err != nil {
 			return fmt.Errorf("rename check %q: %w", f.id(), err)
 		}
 		l.logDisplacement(c)
-		files[i] = c.file()
+		files[i], holders[foldID(c.def.ID)] = c.file(), c.def
+		l.startup.displaced[c.def.ID] = true
 	}
 	return nil
 }

@@ -69,7 +69,10 @@ type check struct {
 	seenCritical bool        // the catalog is known to have the check as critical
 	outputTimer  *time.Timer // set while the sync of an output change is deferred
 
-	displacedFrom string // the ID that a check of another service has taken from this one, or ""
+	expires time.Time // when the TTL ends; zero until the check runs, unless it continues a TTL under another ID
+
+	displacedFrom string // the ID that another check has taken from this one, or ""
+	follows       string // the former ID of a renamed TTL check, whose heartbeats it also receives, or ""
 	cannotRun     bool   // a stored check that this agent cannot run, and that stays critical
 }
 

@@ -88,12 +88,20 @@ type checkFile struct {
 	Source  Source
 
 	DisplacedFrom string `json:",omitempty"` // see check.displacedFrom; Consul ignores it
+	Follows       string `json:",omitempty"` // see check.follows; likewise
+}
+
+// check returns the stored check, which shares the file's row.
+func (f checkFile) check() *check {
+	c := &check{def: f.definition(), row: f.Check, displacedFrom: f.DisplacedFrom, follows: f.Follows}
+	c.source, c.token = API, f.Token
+	return c
 }
 
 // file returns the content of the check's file.
 func (c *check) file() *checkFile {
 	f := newCheckFile(c.def, c.row, c.token)
-	f.DisplacedFrom = c.displacedFrom
+	f.DisplacedFrom, f.Follows = c.displacedFrom, c.follows
 	return f
 }
 

@@ -18,12 +18,15 @@ const newTargetDelay = time.Second
 func (t *table) predecessor(c *check) *check {
 	id, serviceID := c.row.CheckID, c.row.ServiceID
 	ids := []string{id}
-	if serviceID != "" && c.row.Type != catalog.TypeTTL {
+	if serviceID != "" {
 		ids = append(ids, id+":"+serviceID, strings.TrimSuffix(id, ":"+serviceID))
 	}
 	for _, id := range ids {
 		old := t.check(id)
 		if old == nil || old.cannotRun || c.cannotRun || old.row.Type != c.row.Type {
+			continue
+		}
+		if id != c.row.CheckID && old.heartbeatID() != c.heartbeatID() {
 			continue
 		}
 		if old.row.ServiceID == serviceID || (old.row.CheckID == c.row.CheckID && (old.row.ServiceID == "" || serviceID == "")) {
@@ -38,6 +41,9 @@ func (t *table) predecessor(c *check) *check {
 func (c *check) inherit(old *check) {
 	c.row.Status, c.row.Output = old.row.Status, old.row.Output
 	c.resumed = old.resumed
+	if c.follows == old.row.CheckID { // unlike a registration, a displacement is no sign of life
+		c.expires = old.expires
+	}
 	c.seenCritical = old.seenCritical && old.row.ServiceID == c.row.ServiceID && old.row.CheckID == c.row.CheckID
 	c.hadOutput = old.hadOutput && bytes.Equal(old.hash, c.hash)
 	if c.row.Status != catalog.Critical && !sameTarget(old.def, c.def) {

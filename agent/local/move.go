@@ -5,8 +5,8 @@ import (
 	"lictor/internal/rpc"
 )
 
-// Movable returns the definition of a service that is to move to the cluster, with all its checks except the maintenance check.
-// The checks are sorted by ID. It fails if removing the service would break something else on this agent.
+// Movable returns the definition of a service that is to move to the cluster, with all its checks except the maintenance check
+// and renamed TTL checks. The checks are sorted by ID. It fails if removing the service would break something else on this agent.
 func (s *inventory) Movable(id string) (*catalog.ServiceDefinition, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -22,7 +22,7 @@ func (s *inventory) Movable(id string) (*catalog.ServiceDefinition, error) {
 	d.Check, d.Checks = nil, nil
 	for _, checkID := range sortedKeys(e.checks) {
 		c := e.checks[checkID]
-		if c.deleted || c.row.Type == maintenanceType {
+		if c.deleted || c.row.Type == maintenanceType || c.follows != "" { // in the cluster, no heartbeat would reach a follower
 			continue
 		}
 		if c.source == File {

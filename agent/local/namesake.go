@@ -16,18 +16,27 @@ func (t *table) concernsNamesake(w *write) bool {
 // hasNamesake reports whether the ID of an entry, or that of its service, is also registered in another letter case.
 func (t *table) hasNamesake(k key) bool {
 	if k.kind == serviceKind {
-		return hasOtherSpelling(t.services, k.id, t.service)
+		return t.hasServiceNamesake(k.id)
 	}
 	c := t.checks[k.id]
-	return c != nil && (hasOtherSpelling(t.checks, k.id, t.check) || hasOtherSpelling(t.services, c.row.ServiceID, t.service))
+	return c != nil && (len(t.checkNamesakes(k.id)) > 0 || t.hasServiceNamesake(c.row.ServiceID))
 }
 
-// hasOtherSpelling reports whether entries has id in another letter case, for which registered does not return nil.
-func hasOtherSpelling[E any](entries map[string]*E, id string, registered func(id string) *E) bool {
-	for other := range entries {
-		if other != id && strings.EqualFold(other, id) && registered(other) != nil {
+func (t *table) hasServiceNamesake(id string) bool {
+	for other, s := range t.services {
+		if other != id && strings.EqualFold(other, id) && !s.deleted {
 			return true
 		}
 	}
 	return false
+}
+
+// checkNamesakes returns the registered checks that have an ID in another letter case.
+func (t *table) checkNamesakes(id string) (all []*check) {
+	for _, other := range t.spellings[foldID(id)] {
+		if other != id {
+			all = append(all, t.check(other))
+		}
+	}
+	return all
 }

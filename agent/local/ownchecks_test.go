@@ -110,11 +110,33 @@ func probed(name, address string) *catalog.ServiceDefinition {
 // could make it pass. TestEveryConfiguredCheckRuns in package config has the members that only files can have.
 func TestHealthComesFromOwnChecks(t *testing.T) {
 	web, api := probed("web", "web:1"), probed("api", "api:1")
+	respelled := probed("api", "api:1")
+	respelled.Check.ID = "UP"
 	script := &catalog.ServiceDefinition{Name: "web", Check: &catalog.CheckDefinition{ScriptArgs: []string{"/missing"}, Interval: catalog.Duration(time.Hour)}}
 	for name, stage := range map[string]func(*liveAgent){
 		"a service takes the ID": func(a *liveAgent) {
 			a.register(web)
 			a.register(api)
+		},
+		"a service takes the ID in another case": func(a *liveAgent) {
+			a.register(web)
+			a.register(respelled)
+		},
+		"a later check has the ID in another case": func(a *liveAgent) {
+			a.register(&catalog.ServiceDefinition{Name: "web", Checks: []*catalog.CheckDefinition{web.Check, respelled.Check}})
+			a.expect("web", 15*time.Second, false)
+			a.must(a.RegisterService(a.t.Context(), web, "", true))
+		},
+		"a start takes the ID in another case": func(a *liveAgent) {
+			a.register(web)
+			a.restart(func() { a.files = services(respelled) })
+		},
+		"an earlier release stored both spellings": func(a *liveAgent) {
+			a.register(web)
+			a.register(&catalog.ServiceDefinition{Name: "api"})
+			d := respelled.Normalized().Checks[0]
+			a.must(a.persister.persistCheck(&check{def: d, row: checkOf(d, "node1", a.Services()["api"], false)}))
+			a.restart(func() {})
 		},
 		"a check takes the ID": func(a *liveAgent) {
 			a.register(web)

@@ -2,6 +2,7 @@ package local
 
 import (
 	"fmt"
+	"slices"
 
 	"lictor/catalog"
 	"lictor/internal/rpc"
@@ -12,12 +13,13 @@ import (
 type plan struct {
 	services []registration // resolve adds the sidecars
 	checks   []*catalog.CheckDefinition
-	ids      map[key]bool // including sidecars
+	ids      map[key]bool      // including sidecars
+	follows  map[string]string // see Definitions.Follows
 }
 
 // plan validates the definitions on their own, without regard to what is registered.
 func (l loader) plan(d Definitions) (*plan, error) {
-	p := &plan{ids: map[key]bool{}}
+	p := &plan{ids: map[key]bool{}, follows: d.Follows}
 	for _, def := range d.Services {
 		if err := p.addService(def); err != nil {
 			return nil, fmt.Errorf("service %q: %w", def.Identity(), err)
@@ -35,7 +37,7 @@ func (p *plan) addService(def *catalog.ServiceDefinition) error {
 	if err := def.Validate(); err != nil {
 		return err
 	}
-	r := registration{def: def.Normalized(), source: File, replace: true}
+	r := registration{def: def.Normalized(), source: File, replace: true, follows: p.follows}
 	p.services = append(p.services, r)
 	if err := p.claim(key{serviceKind, r.def.ID}); err != nil {
 		return err
@@ -59,6 +61,14 @@ func (l loader) planCheck(p *plan, def *catalog.CheckDefinition) error {
 		return err
 	}
 	return l.supervisor.admitCheck(c, File)
+}
+
+// takesBack reports whether the plan has a displaced check under its former ID.
+func (p *plan) takesBack(c *check) bool {
+	return c.displacedFrom != "" &&
+		slices.ContainsFunc(p.checks, func(d *catalog.CheckDefinition) bool {
+			return d.ID == c.displacedFrom && d.ServiceID == c.row.ServiceID
+		})
 }
 
 func (p *plan) claim(k key) error {

@@ -54,7 +54,7 @@ func (l loader) planReload(d Definitions) (*plan, error) {
 // load registers the initial definitions and the persisted registrations. Persisted services come first: their sidecars keep their
 // ports, and checks in the configuration may refer to them.
 func (l loader) load(d Definitions, saved checkpoint) error {
-	l.startup = &startup{saved: saved, now: l.HostTime(), remaining: map[string]time.Duration{}, replaced: map[string]bool{}}
+	l.startup = &startup{saved: saved, now: l.HostTime(), remaining: map[string]time.Duration{}, replaced: map[string]bool{}, displaced: map[string]bool{}}
 	p, err := l.plan(d)
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func (l loader) load(d Definitions, saved checkpoint) error {
 
 // removeUndefined removes file registrations that are not in the plan.
 func (l loader) removeUndefined(p *plan) error {
-	services, checks := l.fileDefinedIDs()
+	services, checks := l.fileDefinedIDs(p)
 	for _, id := range services {
 		if !p.ids[key{serviceKind, id}] {
 			if err := l.registrar.removeService(id); err != nil && rpc.CodeOf(err) != rpc.NotFound { // a sidecar may have been removed with its parent
@@ -94,8 +94,9 @@ func (l loader) removeUndefined(p *plan) error {
 	return nil
 }
 
-// fileDefinedIDs returns the IDs of the services and standalone checks from configuration files.
-func (l loader) fileDefinedIDs() (services, checks []string) {
+// fileDefinedIDs returns the IDs of the services and standalone checks from configuration files. It omits a displaced check that
+// takes its ID back, so that it keeps its status.
+func (l loader) fileDefinedIDs(p *plan) (services, checks []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id, e := range l.table.services {
@@ -104,7 +105,7 @@ func (l loader) fileDefinedIDs() (services, checks []string) {
 		}
 	}
 	for id, c := range l.table.checks {
-		if c.source == File && c.standalone && !c.deleted {
+		if c.source == File && c.standalone && !c.deleted && !p.takesBack(c) {
 			checks = append(checks, id)
 		}
 	}
@@ -125,10 +126,10 @@ func (l loader) addServices(p *plan) error {
 
 func (l loader) addChecks(p *plan) error {
 	for _, d := range p.checks {
-		if l.checkUnchanged(d) {
+		if l.checkUnchanged(p, d) {
 			continue
 		}
-		if err := l.registrar.addCheck(d, "", File); err != nil {
+		if err := l.registrar.addCheck(d, "", File, p.follows[d.ID]); err != nil {
 			return fmt.Errorf("check %q: %w", d.ID, err)
 		}
 	}
@@ -139,7 +140,7 @@ func (l loader) addChecks(p *plan) error {
 // plan also defines on its own replaces the service's check with that ID.
 func (l loader) serviceUnchanged(p *plan, d *catalog.ServiceDefinition) bool {
 	for _, c := range d.Checks {
-		if !p.ids[key{checkKind, c.ID}] && !l.checkUnchanged(c) {
+		if !p.ids[key{checkKind, c.ID}] && !l.checkUnchanged(p, c) {
 			return false
 		}
 	}
@@ -150,9 +151,9 @@ func (l loader) serviceUnchanged(p *plan, d *catalog.ServiceDefinition) bool {
 }
 
 // checkUnchanged reports whether a check is registered from a file exactly as defined.
-func (l loader) checkUnchanged(d *catalog.CheckDefinition) bool {
+func (l loader) checkUnchanged(p *plan, d *catalog.CheckDefinition) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.table.check(d.ID)
-	return c != nil && c.source == File && reflect.DeepEqual(c.def, d)
+	return c != nil && c.source == File && c.follows == p.follows[d.ID] && reflect.DeepEqual(c.def, d)
 }

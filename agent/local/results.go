@@ -22,6 +22,9 @@ func (s *inventory) handleResult(c *check, generation uint64, status, output str
 			s.markCheckDirty(c) // unlike the initial status, a result does not depend on the check's token
 		}
 		c.hasResult, c.failed = true, status == catalog.Critical
+		if c.row.Type == catalog.TypeTTL {
+			c.expires = time.Now().Add(time.Duration(c.def.TTL))
+		}
 		s.setCheckState(c, status, output)
 	}
 }

@@ -28,9 +28,10 @@ type startup struct {
 	now       HostTime
 	remaining map[string]time.Duration // of restored TTLs, by check ID
 
-	replaced map[string]bool  // IDs of the persisted services that the configuration defines
-	checks   []*checkFile     // the persisted checks
-	marked   []*catalog.Check // see markedMaintenance
+	replaced  map[string]bool  // IDs of the persisted services that the configuration defines
+	displaced map[string]bool  // new IDs of the persisted checks that this start has displaced
+	checks    []*checkFile     // the persisted checks
+	marked    []*catalog.Check // see markedMaintenance
 }
 
 // isRecent reports whether state that was current at an uptime of the checkpoint's boot may be retained.

@@ -17,6 +17,7 @@ type sidecarPlanner struct {
 
 // withSidecar returns a registration, followed by that of its sidecar proxy if it defines one. The caller holds mu.
 func (s *sidecarPlanner) withSidecar(r registration, used portSet) ([]registration, error) {
+	r = r.withDistinctChecks()
 	if r.def.Connect == nil || r.def.Connect.SidecarService == nil {
 		return []registration{r}, nil
 	}
@@ -40,7 +41,8 @@ func (s *sidecarPlanner) withSidecar(r registration, used portSet) ([]registrati
 		return nil, err
 	}
 	d = s.withAlias(d.Normalized(), r.def.ID)
-	return []registration{r, {def: d, token: r.token, source: r.source, parent: r.def.ID, replace: r.replace}}, nil
+	sidecar := registration{def: d, token: r.token, source: r.source, parent: r.def.ID, replace: r.replace, follows: r.follows}
+	return []registration{r, sidecar.withDistinctChecks()}, nil
 }
 
 // withAlias adds an alias of its service to a normalized sidecar that has none. The mesh would otherwise route to a dead or drained

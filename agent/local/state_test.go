@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -63,6 +64,7 @@ func (m *fakeCatalog) Register(_ context.Context, token string, r *catalog.Regis
 		if c.ServiceID != "" && m.services[c.ServiceID] == nil {
 			return errors.New("no such service")
 		}
+		m.removeCheck(c.CheckID)
 		m.checks[c.CheckID] = c
 	}
 	return nil
@@ -79,11 +81,20 @@ func (m *fakeCatalog) Deregister(_ context.Context, token string, d *catalog.Der
 	}
 	m.writes++
 	delete(m.services, d.ServiceID)
-	delete(m.checks, d.CheckID)
+	m.removeCheck(d.CheckID)
 	if d.ServiceID != "" {
 		maps.DeleteFunc(m.checks, func(_ string, c *catalog.Check) bool { return c.ServiceID == d.ServiceID })
 	}
 	return nil
+}
+
+// removeCheck ignores the letter case, as the catalog does. The caller holds mu.
+func (m *fakeCatalog) removeCheck(id string) {
+	if m.checks[id] != nil { // the only spelling
+		delete(m.checks, id)
+		return
+	}
+	maps.DeleteFunc(m.checks, func(other string, _ *catalog.Check) bool { return strings.EqualFold(other, id) })
 }
 
 func (m *fakeCatalog) Registered(context.Context, string) (*Remote, error) {

@@ -18,6 +18,8 @@ type table struct {
 	nodeChecks map[string]*check          // checks without a service, excluding deleted ones
 	aliased    []*catalog.Check           // caches aliasedNodeChecks; nil if outdated
 	named      map[string]map[string]bool // IDs of the registered services, by name
+	spellings  idIndex                    // by folded ID
+	followers  idIndex                    // by check.follows
 	watches    map[string]chan struct{}   // by service ID, "" for the node; closed when its checks change
 	dirty      map[key]struct{}           // entries that may differ from the catalog
 	denied     map[key]denial             // entries that ACLs denied, until they are in sync
@@ -30,7 +32,7 @@ type table struct {
 
 func newTable(node *catalog.Node, server bool) *table {
 	return &table{
-		node: node, server: server, named: map[string]map[string]bool{},
+		node: node, server: server, named: map[string]map[string]bool{}, spellings: idIndex{}, followers: idIndex{},
 		services: map[string]*service{}, checks: map[string]*check{}, nodeChecks: map[string]*check{}, dirty: map[key]struct{}{},
 		watches: map[string]chan struct{}{}, denied: map[key]denial{}, resynced: map[key]string{}, registered: make(chan struct{}),
 	}
@@ -117,6 +119,10 @@ func (t *table) putCheck(c *check, inSync bool) {
 	}
 	t.checkChanged(c)
 	t.checks[c.row.CheckID] = c
+	t.spellings.add(foldID(c.row.CheckID), c.row.CheckID)
+	if c.follows != "" {
+		t.followers.add(c.follows, c.row.CheckID)
+	}
 	if s := t.service(c.row.ServiceID); s != nil {
 		s.checks[c.row.CheckID] = c
 	} else if c.row.ServiceID == "" {
@@ -130,6 +136,8 @@ func (t *table) putCheck(c *check, inSync bool) {
 }
 
 func (t *table) unlink(c *check) {
+	t.spellings.remove(foldID(c.row.CheckID), c.row.CheckID)
+	t.followers.remove(c.follows, c.row.CheckID)
 	if s := t.services[c.row.ServiceID]; s != nil {
 		delete(s.checks, c.row.CheckID)
 	} else if c.row.ServiceID == "" {

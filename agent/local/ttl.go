@@ -3,6 +3,7 @@ package local
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"lictor/catalog"
@@ -15,7 +16,22 @@ type ttlUpdater struct {
 	progress  *syncProgress
 }
 
-// UpdateCheck sets the status and output of a TTL check and restarts its TTL.
+// Followers returns the IDs of the TTL checks that had this ID before they were renamed. A heartbeat to the ID is also theirs.
+func (s *inventory) Followers(id string) []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.table.followers[id])
+}
+
+// remainingTTL returns the time left on the TTL that a check continues, or 0 if it starts its own.
+func (c *check) remainingTTL() time.Duration {
+	if c.expires.IsZero() {
+		return 0
+	}
+	return max(time.Until(c.expires), time.Nanosecond)
+}
+
+// UpdateCheck sets the status and output of a TTL check and restarts its TTL. The caller repeats it for the check's Followers.
 func (s *ttlUpdater) UpdateCheck(ctx context.Context, id, status, output string) error {
 	defer s.progress.waitForSync(ctx, []key{{checkKind, id}})
 	path := s.persister.disk.statePath(id)
@@ -54,11 +70,13 @@ func (p *persister) persistInitialTTL(c *check) {
 	path := p.disk.statePath(c.def.ID)
 	defer p.locks.ttlFiles.lock(path)()
 	row := p.CheckRow(c.def.ID)
+	p.mu.Lock()
+	expires := c.expires
+	p.mu.Unlock()
 	if row == nil || c.source != API || row.Type != catalog.TypeTTL || row.Status == catalog.Critical {
 		return
 	}
-	ttl := time.Duration(c.def.TTL)
-	file := stateFile{CheckID: row.CheckID, Status: row.Status, Output: row.Output, Expires: c.registered.Add(ttl).Unix(), ttl: ttl}
+	file := stateFile{CheckID: row.CheckID, Status: row.Status, Output: row.Output, Expires: expires.Unix(), ttl: time.Duration(c.def.TTL)}
 	if err := p.saveTTL(&file); err != nil {
 		p.Log.Warn("failed to save the status of a TTL check; a restart may reset it", "check", row.CheckID, "error", err)
 	}

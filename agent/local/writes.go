@@ -273,6 +273,11 @@ func (t *table) markWritten(w *write) {
 		t.markSynced(c.key, c.revision)
 		delete(t.resynced, c.key)
 	}
+	if w.deregister != nil {
+		for _, c := range t.checkNamesakes(w.deregister.CheckID) { // the catalog has removed its row, if that was written first
+			t.markDirty(key{checkKind, c.row.CheckID}, &c.entry)
+		}
+	}
 }
 
 // logLevel is Info for service and node writes and for removals with a reason, and Debug for the more frequent check writes.

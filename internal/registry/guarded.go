@@ -137,12 +137,14 @@ func (g *Guarded) DeregisterCheck(ctx context.Context, r Request, id string) err
 
 // UpdateCheck implements Registry. Spring Cloud Consul sent its heartbeats without a token until 2023.
 func (g *Guarded) UpdateCheck(ctx context.Context, r Request, h Heartbeat) error {
-	if h.Status != catalog.Passing {
-		if err := g.authorizeCheck(ctx, r.Token, h.CheckID); err != nil {
-			return err
+	return g.Local.fanOut(h, func(h Heartbeat) error {
+		if h.Status != catalog.Passing {
+			if err := g.authorizeCheck(ctx, r.Token, h.CheckID); err != nil {
+				return err
+			}
 		}
-	}
-	return g.Registry.UpdateCheck(ctx, r, h)
+		return g.Registry.UpdateCheck(ctx, r, h)
+	})
 }
 
 // authorizeService authorizes a change of a service, if this agent holds it.
@@ -166,8 +168,10 @@ func (g *Guarded) authorizeCheck(ctx context.Context, token, id string) error {
 // authorizeNewCheck authorizes the replacement of any check with the same ID. Two kinds of checks also need the servers' consent,
 // because anybody can own a registration: a script runs on this host, and the agent token can change the node's own checks.
 func (g *Guarded) authorizeNewCheck(ctx context.Context, token string, d *catalog.CheckDefinition, service string) error {
-	if err := g.authorizeCheck(ctx, token, d.Identity()); err != nil {
-		return err
+	for _, old := range g.Local.Checks.TakenChecks(d) {
+		if err := g.authorizeCheck(ctx, token, old.CheckID); err != nil {
+			return err
+		}
 	}
 	switch {
 	case strings.EqualFold(d.Identity(), catalog.NodeMaintenanceID), strings.EqualFold(d.Identity(), catalog.SerfHealth):

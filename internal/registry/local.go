@@ -30,12 +30,21 @@ type LocalServices interface {
 	SetServiceMaintenance(ctx context.Context, id string, enable bool, reason, token string) error
 }
 
-// LocalChecks stores and runs this agent's checks; see agent/local. It does not authorize.
-type LocalChecks interface {
+// LocalCheckReader finds this agent's checks.
+type LocalCheckReader interface {
 	// Checks returns all checks by ID.
 	Checks() map[string]*catalog.Check
 	// CheckRow returns a check, or nil if it is not registered.
 	CheckRow(id string) *catalog.Check
+	// TakenChecks returns the checks whose ID the registration of d would take, in any letter case.
+	TakenChecks(d *catalog.CheckDefinition) []*catalog.Check
+	// Followers returns the IDs of the TTL checks that had this ID before another check took it.
+	Followers(id string) []string
+}
+
+// LocalChecks stores and runs this agent's checks; see agent/local. It does not authorize.
+type LocalChecks interface {
+	LocalCheckReader
 	// RegisterCheck adds or replaces a valid check. token is the request's secret.
 	RegisterCheck(ctx context.Context, d *catalog.CheckDefinition, token string) error
 	// DeregisterCheck removes a check.
@@ -222,7 +231,7 @@ func (l *Local) authorizeService(r Request, id string) error {
 	return acl.Require(az, acl.Service, instance.Service, acl.Write)
 }
 
-// RegisterCheck implements Registry. It requires write access to the check's service or node, and to that of any check it replaces.
+// RegisterCheck implements Registry. It requires write access to the check's service or node, and to that of any check whose ID it takes.
 func (l *Local) RegisterCheck(ctx context.Context, r Request, d *catalog.CheckDefinition) error {
 	az, err := r.Authorizer()
 	if err != nil {
@@ -239,7 +248,7 @@ func (l *Local) RegisterCheck(ctx context.Context, r Request, d *catalog.CheckDe
 	if err := RequireCheckAccess(az, l.Node, service, acl.Write); err != nil {
 		return err
 	}
-	if old := l.Checks.CheckRow(d.Identity()); old != nil {
+	for _, old := range l.Checks.TakenChecks(d) {
 		if err := RequireCheckAccess(az, l.Node, old.ServiceName, acl.Write); err != nil {
 			return err
 		}

@@ -164,14 +164,12 @@ func TestNamesakeDoesNotChangeAnotherRegistration(t *testing.T) {
 		stranger := c.Node("s1").serviceToken("stranger")
 		const namesake = `{"Name": "stranger", "ID": "CART", "Check": {"TTL": "1h"}}`
 		for _, token := range []string{"", stranger} {
+			client.wantAgentWrite(http.StatusForbidden, token, "service/register", `{"Name": "stranger", "Check": {"CheckID": "SERVICE:CART", "TTL": "1h"}}`)
 			for _, w := range []agentWrite{
 				{path: "service/register", body: namesake},
 				{path: "check/fail/service:CART"},
 				{path: "service/maintenance/CART?enable=true"},
 				{path: "service/deregister/CART"},
-				{path: "service/register", body: `{"Name": "stranger", "Check": {"CheckID": "SERVICE:CART", "TTL": "1h"}}`},
-				{path: "check/deregister/SERVICE:CART"},
-				{path: "service/deregister/stranger"},
 			} {
 				client.wantAgentWrite(http.StatusOK, token, w.path, w.body)
 				c.Sleep(time.Second)
