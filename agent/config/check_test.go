@@ -223,20 +223,3 @@ func TestWarnings(t *testing.T) {
 		}
 	}
 }
-
-func TestServiceIDConsulWarnsOnServers(t *testing.T) {
-	for text, want := range map[string]bool{
-		`server = true service { name = "consul" }`:                  true,
-		`server = true service { name = "ui" id = "consul" }`:        true,
-		`server = true service { name = "consul" id = "consul-ui" }`: false,
-		`service { name = "consul" }`:                                false,
-	} {
-		l, err := loadText(t, "a.hcl", text+` data_dir = "/x"`)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.Contains(strings.Join(l.Warnings, "\n"), `service ID "consul"`) != want {
-			t.Errorf("%s: got warnings %q", text, l.Warnings)
-		}
-	}
-}

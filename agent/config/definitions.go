@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"lictor/catalog"
@@ -31,13 +30,6 @@ func checkDefinitions(r *report, services []*catalog.ServiceDefinition, checks [
 		scripts = scripts || isScript(c)
 	}
 	return scripts
-}
-
-// warnServerServiceID warns about a service that has the ID of a server's own entry in the catalog.
-func warnServerServiceID(r *report, c *Config) {
-	if c.Server.Server && slices.ContainsFunc(c.Checks.Services, func(s *catalog.ServiceDefinition) bool { return s.Identity() == "consul" }) {
-		r.warn(`the service ID "consul" is this server's own, so the two entries replace each other in the catalog: set another id, such as "consul-ui"`)
-	}
 }
 
 // rejectAt returns a rejectFunc for the definition at a dotted key.

@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -10,22 +9,28 @@ import (
 	"lictor/catalog"
 )
 
-func TestRegisteringAReservedIDWarns(t *testing.T) {
+func TestServerRefusesTheIDOfItsOwnService(t *testing.T) {
 	for _, tt := range []struct {
-		server         bool
-		service, check string
-		want           int
-	}{{true, "consul", "a", 1}, {false, "consul", "a", 0}, {true, "consul-ui", "a", 0}} {
-		var log strings.Builder
-		running(t, func(c *Config) { c.Server, c.Log = tt.server, slog.New(slog.NewTextHandler(&log, nil)) }, func(b *fixture) {
-			check := ttl(time.Hour)
-			check.ID = tt.check
-			b.register(&catalog.ServiceDefinition{Name: tt.service, Checks: []*catalog.CheckDefinition{check}})
-		})
-		if got := strings.Count(log.String(), "replace each other"); got != tt.want {
-			t.Errorf("%+v: logged %q", tt, &log)
+		server  bool
+		id      string
+		refused bool
+	}{{true, "", true}, {true, "Consul", true}, {false, "", false}, {true, "consul-ui", false}} {
+		b := open(t, func(c *Config) { c.Server = tt.server })
+		err := b.RegisterService(t.Context(), &catalog.ServiceDefinition{Name: "consul", ID: tt.id}, "", false)
+		if (err != nil) != tt.refused || (len(b.Services()) == 0) != tt.refused || (err != nil && !strings.Contains(err.Error(), "set another ID")) {
+			t.Errorf("%+v: the error is %v, and the services are %v", tt, err, b.Services())
 		}
+		b.Stop()
 	}
+}
+
+func TestStoredServiceWithTheServersIDStillLoads(t *testing.T) {
+	b := open(t, func(c *Config) { c.Server, c.DataDir = false, t.TempDir() })
+	defer b.Stop()
+	b.register(&catalog.ServiceDefinition{Name: "consul"})
+	after := crash(t, b, func(c *Config) { c.Server = true })
+	defer after.Stop()
+	after.must(after.DeregisterService(t.Context(), "consul"))
 }
 
 // Deregistering such a check would remove the node's own, and with it every session on the node.
