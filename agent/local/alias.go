@@ -32,12 +32,15 @@ func (s aliasSource) Aliased(ctx context.Context, q health.AliasQuery) (health.A
 	if e == nil {
 		return state, nil
 	}
-	state.Found = true
-	for _, id := range sortedKeys(e.checks) {
-		if c := e.checks[id]; id != q.Check && !s.table.aliasesServiceOf(c, q.Check) {
-			state.Checks = append(state.Checks, c.row)
-		}
+	walk := aliasWalk{table: s.table, target: q.Service}
+	if own := s.table.check(q.Check); own != nil {
+		walk.own = own.row.ServiceID
 	}
+	walk.collect(e)
+	if len(walk.visited) > 1 {
+		state.Changed = s.table.watchAllChecks()
+	}
+	state.Found, state.Checks = true, walk.rows
 	state.Checks = append(state.Checks, s.table.aliasedNodeChecks()...)
 	return state, nil
 }
@@ -61,13 +64,6 @@ func (t *table) aliasedNodeChecks() []*catalog.Check {
 		}
 	}
 	return t.aliased
-}
-
-// aliasesServiceOf reports whether c is a local alias of the service that has the check id. If that check mirrored c in turn, each
-// would keep the other critical, as between a sidecar and a service that aliases it.
-func (t *table) aliasesServiceOf(c *check, id string) bool {
-	other := t.check(id)
-	return other != nil && other.row.ServiceID != "" && t.isLocalAlias(c) && c.def.AliasService == other.row.ServiceID
 }
 
 // isLocalAlias reports whether a registered check is an alias of this node or of one of its services.

@@ -57,6 +57,28 @@ func TestAliasRecoversWhenCheckMovesAway(t *testing.T) {
 	})
 }
 
+func TestAliasesInACycleFollowTheOtherChecks(t *testing.T) {
+	for _, names := range [][]string{{"a"}, {"a", "b"}, {"a", "b", "c"}, {"a", "b", "c", "d"}} {
+		running(t, scheduled, func(b *fixture) {
+			for i, name := range names {
+				own := &catalog.CheckDefinition{ID: name, TTL: catalog.Duration(time.Hour), Status: catalog.Passing}
+				alias := &catalog.CheckDefinition{ID: "alias-" + name, AliasService: names[(i+1)%len(names)]}
+				b.register(&catalog.ServiceDefinition{Name: name, Checks: []*catalog.CheckDefinition{own, alias}})
+			}
+			for _, failed := range names {
+				for _, status := range []string{catalog.Critical, catalog.Passing} {
+					b.must(b.UpdateCheck(b.t.Context(), failed, status, ""))
+					for _, name := range names {
+						if name != failed || status == catalog.Passing {
+							b.expectStatus(status, "alias-"+name)
+						}
+					}
+				}
+			}
+		})
+	}
+}
+
 // Waking every alias for each new one would make their registration quadratic.
 func TestLocalAliasWakesNoOtherAlias(t *testing.T) {
 	running(t, scheduled, func(b *fixture) {

@@ -21,6 +21,7 @@ type table struct {
 	spellings  idIndex                    // by folded ID
 	followers  idIndex                    // by check.follows
 	watches    map[string]chan struct{}   // by service ID, "" for the node; closed when its checks change
+	watchAll   chan struct{}              // closed when any check changes; nil without a watcher
 	dirty      map[key]struct{}           // entries that may differ from the catalog
 	denied     map[key]denial             // entries that ACLs denied, until they are in sync
 	resynced   map[key]string             // checks whose denial requested a full sync, with their tokens; see mayLackService
@@ -246,6 +247,14 @@ func (t *table) watchChecks(service string) <-chan struct{} {
 	return w
 }
 
+// watchAllChecks is watchChecks for every service.
+func (t *table) watchAllChecks() <-chan struct{} {
+	if t.watchAll == nil {
+		t.watchAll = make(chan struct{})
+	}
+	return t.watchAll
+}
+
 // checkChanged notifies the aliases that a check counts for.
 func (t *table) checkChanged(c *check) {
 	if c.row.ServiceID != "" || !t.isLocalAlias(c) {
@@ -255,6 +264,10 @@ func (t *table) checkChanged(c *check) {
 
 // checksChanged notifies the watchers of a service's checks. Node checks (service "") affect every service.
 func (t *table) checksChanged(service string) {
+	if t.watchAll != nil {
+		close(t.watchAll)
+		t.watchAll = nil
+	}
 	if service == "" {
 		for _, w := range t.watches {
 			close(w)
