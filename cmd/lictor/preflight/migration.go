@@ -63,6 +63,14 @@ func healthNotes() []Note {
 		{ID: "disabled-scripts", Area: health, When: Before, Risk: Outage, Blocking: true, applies: disablesStoredScripts,
 			Text: "If a script check was registered through the API before `enable_script_checks` was turned off, it now turns critical. " +
 				"Define it in a file under the same ID, or delete its file from `checks` in the data directory."},
+		{ID: "sidecar-alias", Area: health, When: Before, Risk: Outage, applies: sidecarsHideCriticalServices,
+			Text: "If a `sidecar_service` has checks of its own, it now also leaves the mesh while its service is critical. " +
+				"Repair or remove a service check that fails although the mesh reaches the service."},
+		{ID: "stored-sidecars", Area: health, When: After, Risk: WrongResult, applies: sidecarsLackAlias,
+			Text: "If a program has registered a `sidecar_service` with checks of its own, register that service again. " +
+				"Until then, the sidecar has no alias check, and stays in the mesh when its service fails."},
+		{ID: "shared-ttl-id", Area: health, When: Before, Risk: Outage, applies: ifTTLChecks,
+			Text: "If several instances on an agent register one TTL check ID, give each its own, because all of them now fail when the heartbeats to that ID end."},
 		{ID: "checks-beside-services", Area: health, When: Before, Risk: Outage, applies: ifServices,
 			Text: "If a file for `services register` has checks outside its `service` block, remove the unwanted ones. The command now registers them."},
 		{ID: "node-check-id", Area: health, When: Before, Risk: Outage,

@@ -9,6 +9,7 @@ import (
 // migrationCases has the cases of each migration note, by its ID.
 func migrationCases() map[string][]noteCase {
 	all := agentCases()
+	all["sidecar-alias"], all["stored-sidecars"], all["shared-ttl-id"] = hiddenServiceCases(), missingAliasCases(), ttlCheckCases()
 	maps.Copy(all, aclCases())
 	maps.Copy(all, meshCases())
 	maps.Copy(all, programCases())
