@@ -2,9 +2,10 @@ package gossip
 
 import (
 	"fmt"
-	"lictor/internal/test/kit/tier"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // cutOver replaces three servers with three others, which then join one client agent. The clients send as few copies of a broadcast

@@ -2,13 +2,14 @@ package testcluster
 
 import (
 	"fmt"
-	"lictor/internal/test/kit/tier"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // freshModes are the consistency modes that return the latest state.
