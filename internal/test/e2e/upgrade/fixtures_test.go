@@ -169,6 +169,9 @@ func (f fixture) verifyServer(server *agent, want tables) {
 		if f.release.AtLeast("0.9.0") {
 			d.verifyFeaturesOf090(server)
 		}
+		if f.release.AtLeast("0.13.0") {
+			d.verifyFeaturesOf0130(server)
+		}
 	}
 	server.waitFor("/v1/agent/connect/ca/leaf/app", "BEGIN CERTIFICATE")
 }

@@ -171,6 +171,7 @@ func (f fixture) writeServerData(server, peer *agent, d dataset) {
 	d.writeFeatures(server, peer)
 	d.writeFeaturesOf030(server)
 	d.writeFeaturesOf040(server)
+	d.writeFeaturesOf0130(server) // its config entry takes the free virtual IP, and the next step leaves another
 	d.writeFeaturesOf090(server, peer)
 	rotateCA(server)
 	for _, w := range [][2]string{

@@ -13,7 +13,7 @@
 // In testdata/VERSION, wal.tar.gz, encrypted.tar.gz and boltdb.tar.gz each hold the data directories of a killed server and
 // client, and state.snap, a snapshot of the state that the release reads from them. Every table of the release has rows, except
 // those of enrollment and of gateway federation. Half of the test data is in a Raft snapshot and half in the log after it.
-// The files data*_test.go and featuredata_test.go have the data that later releases added.
+// The files data*_test.go and featuredata_test.go have the data that later releases added, such as the inventories of lictor apply.
 //
 // From 0.10.0 on, gateways.tar.gz holds the data directories and snapshots of a primary and a secondary datacenter that
 // federate through mesh gateways, with federation states in both a Raft snapshot and the log.
