@@ -128,7 +128,7 @@ func TestMigrateCheckCountsWhatItCouldNotCheck(t *testing.T) {
 
 func TestMigrateCheckOfGatewayFederation(t *testing.T) {
 	// No gossip tag of Consul 1.16.4 shows the feature.
-	const members = `[{"Name":"s1","Status":1,"Tags":{"acls":"1","build":"1.16.4:","dc":"dc1","expect":"3","ft_fs":"1","ft_si":"1",
+	const members = `[{"Name":"s1","Status":1,"Tags":{"acls":"0","build":"1.16.4:","dc":"dc1","expect":"3","ft_fs":"1","ft_si":"1",
 		"grpc_port":"8502","grpc_tls_port":"8503","id":"f4181031-006b-ef0f-3fc9-75a3a8f0abb2","port":"8300","raft_vsn":"3","role":"consul",
 		"segment":"","use_tls":"1","vsn":"2","vsn_max":"3","vsn_min":"2","wan_join_port":"8302"}}]`
 	const key = `"DebugConfig":{"ConnectMeshGatewayWANFederationEnabled":true}`
