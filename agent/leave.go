@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"lictor/gossip"
+	"lictor/raftstore/autopilot"
 )
 
 const (
@@ -14,12 +15,25 @@ const (
 	leaveTimeout = 15 * time.Second
 )
 
+// Leave implements httpapi.Process.
+func (p process) Leave(ctx context.Context, force bool) error {
+	if !force {
+		if _, err := p.awaitTurn(ctx, autopilot.Leave); err != nil {
+			p.Log.Warn("leave refused", "error", err)
+			return err
+		}
+	}
+	return p.Agent.Leave(ctx)
+}
+
 // Leave leaves the cluster gracefully within leaveTimeout, even if the caller cancels. It does not stop the agent. Later calls
 // wait for the first and return its result. A leader transfers leadership before it leaves the gossip pools. A server then
-// waits for its removal from Raft and serves requests for leave_drain_time.
+// waits for its removal from Raft and serves requests for leave_drain_time. It does not wait for a turn, because a signal
+// cannot be refused.
 func (a *Agent) Leave(ctx context.Context) error {
 	a.leaving.Do(func() {
 		a.pools.leaving.Store(true)
+		a.markStopping()
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 		defer cancel()
 		a.Log.Info("leaving the cluster")

@@ -6,12 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lictor/agent/config"
 	"lictor/internal/foundation/abandon"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
+	"lictor/raftstore/autopilot"
 )
 
 // Together, these timeouts leave the new agent time to start within the three retries of "lictor lock".
@@ -25,6 +28,9 @@ const (
 // restartCheckTimeout limits Config.CheckRestart. It leaves the installed binary the time that package reexec gives it.
 const restartCheckTimeout = 40 * time.Second
 
+// restartRepeatTime is the time after a refused turn within which a request counts as the repetition of a waiting command.
+const restartRepeatTime = time.Second
+
 var (
 	errRestarting = errors.New("the agent is restarting")
 	errLeaving    = errors.New("the agent is leaving the cluster")
@@ -32,28 +38,69 @@ var (
 
 // restartState tracks a restart in place. The program that runs the agent replaces the process.
 type restartState struct {
-	loaded    *config.Loaded // at startup; the new agent has the same sources
-	checking  sync.Mutex     // held while a request is validated
-	validator abandon.Runner // runs one Config.CheckRestart at a time
-	accepted  chan struct{}  // closed when a request has passed
-	closeHTTP func()         // set by startHTTP
+	loaded    *config.Loaded            // at startup; the new agent has the same sources
+	checking  sync.Mutex                // held while a request is validated
+	validator abandon.Runner            // runs one Config.CheckRestart at a time
+	refused   atomic.Pointer[time.Time] // when a request was last refused its turn
+	accepted  chan struct{}             // closed when a request has passed
+	closeHTTP func()                    // set by startHTTP
 }
 
 func (r *restartState) isAccepted() bool { return retry.Closed(r.accepted) }
+
+func (r *restartState) isRepeated() bool {
+	refused := r.refused.Load()
+	return refused != nil && time.Since(*refused) < restartRepeatTime
+}
 
 // Restarting is closed when the agent has accepted a restart. The caller must call StopForRestart and replace the process.
 func (a *Agent) Restarting() <-chan struct{} { return a.restart.accepted }
 
 // Restart implements httpapi.Process.
-func (p process) Restart(ctx context.Context) error {
-	if err := p.acceptRestart(ctx); err != nil {
-		p.Log.Warn("restart refused", "error", err)
-		return rpc.Errorf(rpc.Conflict, "restart refused: %s", err)
+func (p process) Restart(ctx context.Context, force bool) error {
+	err := p.acceptRestart(ctx, force)
+	if err == nil {
+		return nil
+	}
+	p.Log.Warn("restart refused", "error", err)
+	refusal := rpc.Errorf(rpc.Conflict, "restart refused: %s", err)
+	if kind, servers := reason.Get(err); kind == reason.QuorumAtRisk {
+		p.restart.refused.Store(new(time.Now()))
+		return reason.WithSubject(refusal, kind, servers)
+	}
+	return refusal
+}
+
+func (p process) acceptRestart(ctx context.Context, force bool) error {
+	// The validation starts the installed binary several times, so a waiting command repeats it only when its turn is near.
+	if !force && p.restart.isRepeated() {
+		release, err := p.awaitTurn(ctx, autopilot.Restart)
+		if err != nil {
+			return err
+		}
+		release()
+	}
+	if err := p.validateRestart(ctx); err != nil {
+		return err
+	}
+	if !force { // last, so that the other voters' responses are recent, and a slow validation delays none of them
+		if _, err := p.awaitTurn(ctx, autopilot.Restart); err != nil {
+			return err
+		}
+	}
+	p.markStopping()
+	p.leaving.Do(func() { // a leave and a restart exclude each other
+		p.leaveErr = errRestarting
+		close(p.restart.accepted)
+	})
+	if !p.restart.isAccepted() {
+		return errLeaving
 	}
 	return nil
 }
 
-func (p process) acceptRestart(ctx context.Context) error {
+// validateRestart returns an error if the process cannot be replaced, or if the new agent would fail to start.
+func (p process) validateRestart(ctx context.Context) error {
 	switch {
 	case p.Cfg.Node.DevMode:
 		return errors.New("an agent started with -dev would lose all its data")
@@ -72,17 +119,7 @@ func (p process) acceptRestart(ctx context.Context) error {
 	if err := p.restart.validator.Run(p.ctx, p.sourcesStep("validate"), func() error { return p.CheckRestart(ctx, p.restart.loaded, handoff) }); err != nil {
 		return err
 	}
-	if err := p.checkStartup(); err != nil {
-		return err
-	}
-	p.leaving.Do(func() { // a leave and a restart exclude each other
-		p.leaveErr = errRestarting
-		close(p.restart.accepted)
-	})
-	if !p.restart.isAccepted() {
-		return errLeaving
-	}
-	return nil
+	return p.checkStartup()
 }
 
 // checkStartup looks for causes of a failed start that "lictor validate" does not report.
@@ -99,8 +136,8 @@ func (p process) checkStartup() error {
 		p.Log.Info("only the installed binary can load the configuration; skipping the remaining restart checks", "error", err)
 		return nil
 	}
-	if reason := loaded.Detection.Wait; reason != "" {
-		return fmt.Errorf("the agent would wait at startup: %s", reason)
+	if cause := loaded.Detection.Wait; cause != "" {
+		return fmt.Errorf("the agent would wait at startup: %s", cause)
 	}
 	old, next := p.Cfg, loaded.Config
 	if _, err := p.keyRotator().newKeys(p.ctx, next); err != nil && (next.DataDir() == old.DataDir() || abandon.Hung(err)) {

@@ -189,8 +189,10 @@ func agentRoutes(s *Server) []route {
 		})),
 		on("/v1/agent/restart", bind(put, h.restart, spec.Operation{
 			Summary: "Restart with the installed binary, without leaving the cluster. After a 200, `/v1/agent/ready` fails until the new agent serves." +
-				" A 409 gives the reason for a refusal, such as an invalid configuration, and the agent keeps running.",
+				" A 409 gives the reason for a refusal, such as an invalid configuration, and the agent keeps running." +
+				" A voter waits about five seconds for its turn. Repeat a request that is refused with `quorum_at_risk`.",
 			Permission: "`agent:write`.",
+			Params:     []spec.Param{spec.Flag("force", "Restart although the cluster cannot spare this server.")},
 		})),
 		on("/v1/agent/bootstrap", bind(put, h.bootstrap, spec.Operation{
 			Summary: "Override `bootstrap_expect` until the next restart, as `migrate cutover -in-place` does." +
@@ -199,8 +201,10 @@ func agentRoutes(s *Server) []route {
 			Params:     []spec.Param{spec.Int("expect", "The number of voting servers that form the cluster.").Required()},
 		})),
 		on("/v1/agent/leave", bind(put, h.leave, spec.Operation{
-			Summary:    "Leave the cluster gracefully, then shut down.",
+			Summary: "Leave the cluster gracefully, then shut down. A voter waits about five seconds for its turn." +
+				" After a 409 with the reason `quorum_at_risk`, it keeps running.",
 			Permission: "`agent:write`.",
+			Params:     []spec.Param{spec.Flag("force", "Leave although the cluster cannot spare this server.")},
 		})),
 		on("/v1/agent/members", bind(get, h.members, spec.Operation{
 			Summary:    "List the members of the gossip pool, as this agent sees them.",

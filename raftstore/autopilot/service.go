@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lictor/internal/foundation/problem"
@@ -34,12 +35,13 @@ type Service struct {
 	Settings func() map[string]string
 	// SigningError returns why this server cannot sign mesh certificates, or "". It may be nil.
 	SigningError func() string
-	// CallServer sends an RPC to one server. Settings requires it.
+	// CallServer sends an RPC to one server. Settings and AwaitTurn require it.
 	CallServer func(ctx context.Context, t rpc.Target, method string, args, reply any) error
 
-	stable stability
-	once   sync.Once
-	wake   chan struct{} // created by once
+	stable   stability
+	stopping atomic.Int32 // counts the marks: see AwaitTurn
+	once     sync.Once
+	wake     chan struct{} // created by once
 }
 
 // LastIndex returns the log index that a server last reported, or 0.

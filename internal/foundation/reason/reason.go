@@ -19,6 +19,7 @@ const (
 	UnknownMethod    Kind = "unknown_method"      // the server's release lacks the RPC method, query or stream
 	UnknownPath      Kind = "unknown_path"        // the agent has no such HTTP endpoint
 	NoRoute          Kind = "no_route"            // no server of a known datacenter is reachable
+	QuorumAtRisk     Kind = "quorum_at_risk"      // a voter may not restart or leave now; the subject lists the voters that are not ready
 
 	// Each of these identifies one sentinel error; see router.Sentinels.
 	NoDatacenter    Kind = "unknown_datacenter"

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"net/http"
 	"path/filepath"
 
 	"lictor/cmd/lictor/cli"
@@ -66,9 +65,7 @@ func (h *host) adopt(ctx context.Context, joinToken string) error {
 		return nil
 	}
 	if err == nil {
-		ctx, cancel := context.WithTimeout(ctx, h.wait)
-		defer cancel()
-		err = api.Call(ctx, apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/restart", Token: h.config.ACL.Tokens.AgentRecovery}, nil)
+		err = h.console.RequestRestart(ctx, api, cli.RestartRequest{Token: h.config.ACL.Tokens.AgentRecovery, Timeout: h.wait})
 	}
 	if _, stopped := errors.AsType[*apiclient.Unreachable](err); stopped {
 		return h.start(ctx)

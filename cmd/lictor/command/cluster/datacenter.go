@@ -12,7 +12,7 @@ import (
 	"lictor/internal/enrollment"
 )
 
-const restartAdvice = "run lictor restart on each server, one at a time"
+const restartAdvice = "run lictor restart on each server"
 
 // withName returns a command that takes a datacenter's name and calls the HTTP API.
 func withName(cn *cli.Connection, run func(ctx context.Context, api *apiclient.Client, name string) error) cli.RunFunc {

@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"lictor/cmd/lictor/cli"
+	"lictor/internal/foundation/reason"
 )
 
 // NewForceLeave implements "lictor force-leave".
@@ -38,6 +39,7 @@ func NewForceLeave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 // NewLeave implements "lictor leave".
 func NewLeave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
+	force := fs.Bool("force", false, "Leave although the cluster cannot spare this server, and may lose its quorum.")
 	return func(ctx context.Context, args []string) error {
 		if len(args) > 0 {
 			return cli.Failf("Error found unexpected args: %v", args)
@@ -46,7 +48,14 @@ func NewLeave(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		if err := cl.Put(ctx, "/v1/agent/leave", nil, nil); err != nil {
+		q := url.Values{}
+		if *force {
+			q.Set("force", "1")
+		}
+		switch err := cl.Put(ctx, "/v1/agent/leave", q, nil); {
+		case reason.Is(err, reason.QuorumAtRisk):
+			return cli.Failf("Error leaving: %w\nRepeat the command when the other servers are ready, or first remove a dead one with lictor force-leave.", err)
+		case err != nil:
 			return cli.Failf("Error leaving: %w", err)
 		}
 		c.Printf("Graceful leave complete\n")

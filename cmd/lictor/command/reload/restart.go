@@ -8,6 +8,7 @@ import (
 
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
+	"lictor/internal/foundation/reason"
 	"lictor/internal/foundation/retry"
 )
 
@@ -17,7 +18,8 @@ const restartPoll = 100 * time.Millisecond
 // NewRestart implements "lictor restart".
 func NewRestart(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	cn := c.ClientFlags(fs)
-	timeout := fs.Duration("timeout", time.Minute, "Maximum `duration` to wait until the restarted agent is ready.")
+	timeout := fs.Duration("timeout", time.Minute, "Maximum `duration` to wait for a server's turn, and again until the restarted agent is ready.")
+	force := fs.Bool("force", false, "Restart although the cluster cannot spare this server, and may have no leader meanwhile.")
 	return func(ctx context.Context, args []string) error {
 		switch {
 		case len(args) > 0:
@@ -29,14 +31,16 @@ func NewRestart(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(ctx, *timeout)
-		defer cancel()
-		switch err := cl.Put(ctx, "/v1/agent/restart", nil, nil); {
+		switch err := c.RequestRestart(ctx, cl, cli.RestartRequest{Force: *force, Timeout: *timeout}); {
+		case reason.Is(err, reason.QuorumAtRisk):
+			return cli.Failf("Error restarting: %w\nRepeat the command when the other servers are ready. If they start slowly, raise -timeout.", err)
 		case apiclient.NotFound(err):
 			return cli.Failf("This agent cannot restart in place, which needs Lictor. Restart it through its supervisor.")
 		case err != nil:
 			return cli.Failf("Error restarting: %w", err)
 		}
+		ctx, cancel := context.WithTimeout(ctx, *timeout)
+		defer cancel()
 		if err := awaitRestart(ctx, cl); err != nil {
 			return err
 		}
