@@ -20,6 +20,7 @@ type LogStats struct {
 	LastDigest  string // of the entry at LastIndex, set only while Cluster is ""
 	Resyncing   bool   // the server has discarded its log and has not caught up
 	Stalled     bool   // see the Phase of that name
+	CannotWrite bool   `msg:"CannotWrite,omitempty"` // the last write of the log failed, or hangs
 }
 
 // A Member is a server as seen in the gossip pool.
@@ -45,6 +46,7 @@ func (s *Service) LogStats(context.Context, acl.Authorizer, *struct{}) (LogStats
 func (n *Node) LogStats() LogStats {
 	index, term := n.lastEntry()
 	stats := LogStats{LastTerm: term, LastIndex: index, Stalled: n.stall.stalled(), Resyncing: n.store.Behind(storage.Position{Term: term, Index: index})}
+	stats.CannotWrite = n.cannotWriteLog()
 	if id := n.clusterID.Load(); id != nil {
 		stats.Cluster = *id
 	} else {

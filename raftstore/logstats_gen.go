@@ -9,28 +9,46 @@ import (
 // MarshalMsg implements msgp.Marshaler
 func (z *LogStats) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
-	// map header, size 7
-	// string "LastContact"
-	o = append(o, 0x87, 0xab, 0x4c, 0x61, 0x73, 0x74, 0x43, 0x6f, 0x6e, 0x74, 0x61, 0x63, 0x74)
-	o = msgp.AppendDuration(o, z.LastContact)
-	// string "LastTerm"
-	o = append(o, 0xa8, 0x4c, 0x61, 0x73, 0x74, 0x54, 0x65, 0x72, 0x6d)
-	o = msgp.AppendUint64(o, z.LastTerm)
-	// string "LastIndex"
-	o = append(o, 0xa9, 0x4c, 0x61, 0x73, 0x74, 0x49, 0x6e, 0x64, 0x65, 0x78)
-	o = msgp.AppendUint64(o, z.LastIndex)
-	// string "Cluster"
-	o = append(o, 0xa7, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72)
-	o = msgp.AppendString(o, z.Cluster)
-	// string "LastDigest"
-	o = append(o, 0xaa, 0x4c, 0x61, 0x73, 0x74, 0x44, 0x69, 0x67, 0x65, 0x73, 0x74)
-	o = msgp.AppendString(o, z.LastDigest)
-	// string "Resyncing"
-	o = append(o, 0xa9, 0x52, 0x65, 0x73, 0x79, 0x6e, 0x63, 0x69, 0x6e, 0x67)
-	o = msgp.AppendBool(o, z.Resyncing)
-	// string "Stalled"
-	o = append(o, 0xa7, 0x53, 0x74, 0x61, 0x6c, 0x6c, 0x65, 0x64)
-	o = msgp.AppendBool(o, z.Stalled)
+	// check for omitted fields
+	zb0001Len := uint32(8)
+	var zb0001Mask uint8 /* 8 bits */
+	_ = zb0001Mask
+	if z.CannotWrite == false {
+		zb0001Len--
+		zb0001Mask |= 0x80
+	}
+	// variable map header, size zb0001Len
+	o = append(o, 0x80|uint8(zb0001Len))
+
+	// skip if no fields are to be emitted
+	if zb0001Len != 0 {
+		// string "LastContact"
+		o = append(o, 0xab, 0x4c, 0x61, 0x73, 0x74, 0x43, 0x6f, 0x6e, 0x74, 0x61, 0x63, 0x74)
+		o = msgp.AppendDuration(o, z.LastContact)
+		// string "LastTerm"
+		o = append(o, 0xa8, 0x4c, 0x61, 0x73, 0x74, 0x54, 0x65, 0x72, 0x6d)
+		o = msgp.AppendUint64(o, z.LastTerm)
+		// string "LastIndex"
+		o = append(o, 0xa9, 0x4c, 0x61, 0x73, 0x74, 0x49, 0x6e, 0x64, 0x65, 0x78)
+		o = msgp.AppendUint64(o, z.LastIndex)
+		// string "Cluster"
+		o = append(o, 0xa7, 0x43, 0x6c, 0x75, 0x73, 0x74, 0x65, 0x72)
+		o = msgp.AppendString(o, z.Cluster)
+		// string "LastDigest"
+		o = append(o, 0xaa, 0x4c, 0x61, 0x73, 0x74, 0x44, 0x69, 0x67, 0x65, 0x73, 0x74)
+		o = msgp.AppendString(o, z.LastDigest)
+		// string "Resyncing"
+		o = append(o, 0xa9, 0x52, 0x65, 0x73, 0x79, 0x6e, 0x63, 0x69, 0x6e, 0x67)
+		o = msgp.AppendBool(o, z.Resyncing)
+		// string "Stalled"
+		o = append(o, 0xa7, 0x53, 0x74, 0x61, 0x6c, 0x6c, 0x65, 0x64)
+		o = msgp.AppendBool(o, z.Stalled)
+		if (zb0001Mask & 0x80) == 0 { // if not omitted
+			// string "CannotWrite"
+			o = append(o, 0xab, 0x43, 0x61, 0x6e, 0x6e, 0x6f, 0x74, 0x57, 0x72, 0x69, 0x74, 0x65)
+			o = msgp.AppendBool(o, z.CannotWrite)
+		}
+	}
 	return
 }
 
@@ -94,6 +112,12 @@ func (z *LogStats) UnmarshalMsg(bts []byte) (o []byte, err error) {
 				err = msgp.WrapError(err, "Stalled")
 				return
 			}
+		case "CannotWrite":
+			z.CannotWrite, bts, err = msgp.ReadBoolBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "CannotWrite")
+				return
+			}
 		default:
 			bts, err = msgp.Skip(bts)
 			if err != nil {
@@ -108,7 +132,7 @@ func (z *LogStats) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *LogStats) Msgsize() (s int) {
-	s = 1 + 12 + msgp.DurationSize + 9 + msgp.Uint64Size + 10 + msgp.Uint64Size + 8 + msgp.StringPrefixSize + len(z.Cluster) + 11 + msgp.StringPrefixSize + len(z.LastDigest) + 10 + msgp.BoolSize + 8 + msgp.BoolSize
+	s = 1 + 12 + msgp.DurationSize + 9 + msgp.Uint64Size + 10 + msgp.Uint64Size + 8 + msgp.StringPrefixSize + len(z.Cluster) + 11 + msgp.StringPrefixSize + len(z.LastDigest) + 10 + msgp.BoolSize + 8 + msgp.BoolSize + 12 + msgp.BoolSize
 	return
 }
 

@@ -13,7 +13,7 @@ import (
 // Ready returns nil if this server is a Raft peer that can write its log and has applied all committed entries. With voter, it
 // must also have a vote, so that another voter may be stopped.
 func (n *Node) Ready(ctx context.Context, voter bool) error {
-	if failure := n.store.Disk.LastFailure(); failure != nil || n.store.Disk.Stalled.Load() {
+	if n.cannotWriteLog() {
 		return errors.New("this server cannot write its Raft log")
 	}
 	if n.stall.stalled() {
@@ -30,4 +30,9 @@ func (n *Node) Ready(ctx context.Context, voter bool) error {
 		return errors.New("this server is not a voter")
 	}
 	return nil
+}
+
+// cannotWriteLog reports whether the last write of the Raft log failed, or hangs.
+func (n *Node) cannotWriteLog() bool {
+	return n.store.Disk.LastFailure() != nil || n.store.Disk.Stalled.Load()
 }

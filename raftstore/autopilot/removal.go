@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"lictor/internal/foundation/fanout"
 	"lictor/internal/foundation/retry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -36,4 +37,28 @@ func (s *Service) PrepareRemoval(ctx context.Context, id string) error {
 		return cmp.Or(s.Node.StepDown(ctx), state.ErrNoLeader)
 	}
 	return nil
+}
+
+// dropsVoter reports whether the change takes a vote away.
+func (c change) dropsVoter() bool {
+	return c.server.Votes() && (c.action == removeServer || c.action == demoteServer)
+}
+
+// canCommitWithout reports whether a majority of the voters other than id follows this leader and can write its log. Raft uses a new
+// configuration before it is committed. Without that majority, dropping the voter would end the quorum, and starting the dropped server
+// again would not restore it. Health is the wrong test, because a voter that is leaving too is not healthy, but still votes.
+func (s *Service) canCommitWithout(ctx context.Context, id string) bool {
+	others, _, err := s.otherVoters(id)
+	if err != nil {
+		return false
+	}
+	commits, _ := fanout.Call(others, func(x ServerState) (bool, error) {
+		if x.ID == s.Node.ID {
+			return true, nil
+		}
+		stats, follows := s.followerStats(ctx, &x)
+		return follows && !stats.CannotWrite, nil
+	})
+	committing := slices.DeleteFunc(commits, func(ok bool) bool { return !ok })
+	return tolerance(len(others), len(committing)) >= 0
 }

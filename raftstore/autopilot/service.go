@@ -120,6 +120,10 @@ func (s *Service) applyAll(ctx context.Context, changes []change) (changed bool)
 			continue
 		}
 		attrs := []any{"server", c.server.ID, "name", c.server.Name, "address", c.server.Address, "reason", c.reason}
+		if c.dropsVoter() && !s.canCommitWithout(ctx, c.server.ID) {
+			log.Debug("postponing a change of the Raft cluster, because the other voters could not commit it", append(attrs, "action", string(c.action))...)
+			continue
+		}
 		if err := s.apply(ctx, c); err != nil {
 			if ctx.Err() == nil && rpc.CodeOf(err) != rpc.NoLeader {
 				log.Warn("failed to "+string(c.action)+" a server", append(attrs, "error", err)...)
@@ -134,13 +138,19 @@ func (s *Service) applyAll(ctx context.Context, changes []change) (changed bool)
 
 // followsLeader reports whether a server responds and has recent leader contact, so that it is not dead whatever gossip says.
 func (s *Service) followsLeader(ctx context.Context, x *ServerState) bool {
+	_, follows := s.followerStats(ctx, x)
+	return follows
+}
+
+// followerStats queries a server's log position, and reports whether it responds and has recent leader contact.
+func (s *Service) followerStats(ctx context.Context, x *ServerState) (stats raftstore.LogStats, follows bool) {
 	if s.FetchStats == nil {
-		return false
+		return stats, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxInterval)
 	defer cancel()
 	stats, err := s.FetchStats(ctx, x.Member)
-	return err == nil && stats.LastContact >= 0 && stats.LastContact < s.Node.HeartbeatTimeout
+	return stats, err == nil && stats.LastContact >= 0 && stats.LastContact < s.Node.HeartbeatTimeout
 }
 
 // apply executes one change.
