@@ -263,6 +263,7 @@ func (r *aclAgent) requirements(t *testing.T) map[string]encodedCall {
 	addMethod(d, gossip.PingServersMethod, "", serversOnly)
 	addMethod(d, server.InviteMethod, nil, serversOnly)
 	addMethod(d, autopilot.SettingsMethod, struct{}{}, serversOnly)
+	addMethod(d, autopilot.ReadyMethod, struct{}{}, serversOnly)
 	addMethod(d, raftstore.LogStatsMethod, struct{}{}, serversOnly)
 	addMethod(d, raftstore.ProbeMethod, raftstore.ProbeRequest{}, serversOnly)
 	addMethod(d, raftstore.ReadIndexMethod, raftstore.ReadIndex{}, serversOnly)

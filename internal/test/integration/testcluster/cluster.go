@@ -6,12 +6,14 @@ package testcluster
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,12 +53,17 @@ type Node struct {
 	running bool
 	dev     bool // as with -dev
 
+	validations atomic.Int32 // counts the restart requests that the new release has validated
+
 	// Settings is HCL that overrides the rest of the configuration from the next start or reload.
 	Settings string
 	// RetryJoin, unless nil, replaces the addresses of all other agents in retry_join from the next start.
 	RetryJoin []string
 	// Disk injects faults into a server's Raft log, also across restarts.
 	Disk Disk
+	// NewRelease lets the running agent accept a restart, after which the test stops it and starts it again. Only that release can load
+	// the configuration, so the agent does not try its addresses on the real network, and cannot reload. Start resets the field.
+	NewRelease atomic.Bool
 }
 
 // Run starts servers s1, s2, ... and client agents c1, c2, ..., waits until the cluster is stable, and runs scenario in fake time.
@@ -115,11 +122,13 @@ func (n *Node) Start() {
 
 // tryStart is like Start but returns the error.
 func (n *Node) tryStart() error {
+	n.NewRelease.Store(false)
 	host := n.cluster.Net.Host(n.Addr)
 	a, err := agent.New(agent.Config{Output: n.log, Build: agent.Build{Version: "1.21.4", LictorVersion: "0"}, Network: host,
-		DialCheck: func(ctx context.Context, _, address string) (net.Conn, error) { return host.Dial(ctx, address) },
-		Disk:      n.Disk.fault,
-		Load:      n.load})
+		DialCheck:    func(ctx context.Context, _, address string) (net.Conn, error) { return host.Dial(ctx, address) },
+		Disk:         n.Disk.fault,
+		CheckRestart: n.checkRestart,
+		Load:         n.load})
 	if err != nil {
 		return err
 	}
@@ -129,7 +138,18 @@ func (n *Node) tryStart() error {
 	return err
 }
 
+func (n *Node) checkRestart(context.Context, *config.Loaded, *agent.Handoff) error {
+	if !n.NewRelease.Load() {
+		return errors.New("no new release is installed")
+	}
+	n.validations.Add(1)
+	return nil
+}
+
 func (n *Node) load() (*config.Loaded, error) {
+	if n.NewRelease.Load() {
+		return nil, errors.New("only the new release can load the configuration")
+	}
 	return config.Load(config.Options{Dev: n.dev, Fragments: slices.Concat([]string{n.baseConfig(), n.cluster.extra}, n.hcl, []string{n.Settings})})
 }
 
