@@ -26,6 +26,10 @@ func writeMarkdown(w io.Writer, table []cli.Command) {
 	fmt.Fprint(w, "\nThree settings have no flag: `CONSUL_HTTP_SSL` selects HTTPS unless it is empty, `false`, `0`, `no` or `off`,\n"+
 		"`CONSUL_HTTP_SSL_VERIFY=false` disables certificate verification, and `CONSUL_HTTP_AUTH=user:password` sets basic authentication.\n"+
 		"A `unix://` address always uses plain HTTP, so it must name a socket of `addresses.http`.\n")
+	fmt.Fprint(w, "\nAn address without a scheme means HTTPS on port 443, and on 8443 or 8501 if there is a CA, a client certificate, a server name\n"+
+		"or `CONSUL_HTTP_SSL_VERIFY=false`. For plain HTTP there, write `http://` or set `CONSUL_HTTP_SSL=false`.\n"+
+		"**On any other HTTPS port, write `https://`,** or the command sends its token in plaintext.\n"+
+		"A request with credentials follows no redirect to another host, or from HTTPS to HTTP.\n")
 	for _, cmd := range table {
 		if cmd.Name != "" {
 			writeCommandSection(w, cmd)

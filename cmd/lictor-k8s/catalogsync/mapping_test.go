@@ -124,9 +124,32 @@ func TestInvalidOptions(t *testing.T) {
 	for args, want := range map[string]string{
 		"-take-over false": "-name=false", "-critical-after=29s": "30s", "-node-port-sync-type=x": "InternalOnly", "-consul-node-name=a/b": "-consul-node-name",
 		"-allow-k8s-namespace=a,b": "repeat the flag", "-session-ttl=0": "-session-ttl", "-consul-k8s-tag=": "empty",
+		"-deny-k8s-namespace=test-*": "would deny nothing",
 	} {
 		if _, err := parseOptions(strings.Fields(args), nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", args, err, want)
+		}
+	}
+}
+
+func TestUsualHTTPSPortsNeedNoScheme(t *testing.T) {
+	t.Setenv("CONSUL_CACERT", "")
+	for _, c := range []struct {
+		args, ssl string
+		secure    bool
+	}{
+		{"-http-addr=lictor:443", "", true},
+		{"-http-addr=lictor:8501 -ca-file=ca.pem", "", true},
+		{"-http-addr=lictor:8501", "", false},
+		{"-http-addr=lictor:8500 -ca-file=ca.pem", "", false},
+		{"-http-addr=http://lictor:8501 -ca-file=ca.pem", "", false},
+		{"-http-addr=lictor:8501 -ca-file=ca.pem", "false", false},
+	} {
+		t.Setenv("CONSUL_HTTP_SSL", c.ssl)
+		o, err := parseOptions(strings.Fields(c.args), nil)
+		must(t, err)
+		if o.agent.Secure != c.secure {
+			t.Errorf("%+v: got the opposite", c)
 		}
 	}
 }

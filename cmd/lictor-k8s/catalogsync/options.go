@@ -123,6 +123,7 @@ func parseOptions(args []string, help io.Writer) (*options, error) {
 		o.deny = []string{"kube-system", "kube-public"}
 	}
 	o.agent.Token = strings.TrimSpace(os.Getenv("CONSUL_HTTP_TOKEN"))
+	o.agent.Secure = o.agent.ImpliesTLS()
 	if value := os.Getenv("CONSUL_HTTP_SSL"); value != "" {
 		o.agent.Secure, err = strconv.ParseBool(value)
 		if err != nil {
@@ -137,6 +138,11 @@ var validName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,127}$`)
 const validNameText = "up to 128 letters, digits, dots, dashes and underscores, beginning with a letter or digit"
 
 func (o *options) validate() error {
+	for _, namespace := range o.deny {
+		if namespace != "*" && strings.ContainsAny(namespace, "*?[") {
+			return fmt.Errorf("-deny-k8s-namespace=%s would deny nothing, because only * alone is a wildcard: repeat the flag for each namespace", namespace)
+		}
+	}
 	switch {
 	case !validName.MatchString(o.node):
 		return errors.New("-consul-node-name must be " + validNameText)
