@@ -43,7 +43,7 @@ func (f *methodFlags) apply(c *cli.Console, m *aclstore.AuthMethod) error {
 			return cli.Failf("Error loading configuration file: %w", err)
 		}
 		var config json.RawMessage
-		if err := textfile.ParseJSON([]byte(text), &config); err != nil {
+		if err := textfile.ParseJSONOnce([]byte(text), &config); err != nil {
 			return cli.Failf("Error parsing JSON for auth method config: %w", err)
 		}
 		m.Config = aclstore.Document(text)
