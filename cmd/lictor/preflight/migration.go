@@ -17,6 +17,7 @@ func startNotes() []Note {
 			applies: mayRefuseToStart("acl.enabled", looksClosedWithoutACLs),
 			Text: "If a server has `acl.default_policy = \"deny\"` and an `initial_management` token without `acl.enabled`, it no longer starts. " +
 				"It has been open to everyone. Set `acl.enabled = false` to keep it running, and then [turn on ACLs](docs/guides/acl.md)."},
+		prefixPatternsNote(),
 		{ID: "line-ends", Area: agents, When: Before, Risk: Outage, Blocking: true, applies: inFiles(hidesSettings),
 			Text: "If a comment in a configuration file ends in a bare carriage return, the settings after it now apply. " +
 				"Review them, and save the file with LF."},
@@ -47,9 +48,7 @@ func aclNotes() []Note {
 		{ID: "missing-claims", Area: acls, When: Before, Risk: Outage, applies: matchesClaims,
 			Text: "If a binding rule applies `matches` to a claim, logins without that claim lose the binding. " +
 				"To include them, add `or \"CLAIM\" not in value`."},
-		{ID: "literal-denies", Area: acls, When: Before, Risk: Exposure, applies: denies(literal),
-			Text: "If a policy has a deny that looks like a pattern but stays literal, it may protect nothing, and changes to that policy are refused. " +
-				"Rewrite the rule."},
+		literalDeniesNote(),
 		{ID: "auth-method-secrets", Area: acls, When: After, Risk: Harmless, applies: ifAuthMethods,
 			Text: "If Terraform manages auth methods, run its plans with `acl:write`. Other tokens read their secrets as `<hidden>`."},
 	}
@@ -142,6 +141,7 @@ func programNotes() []Note {
 		{ID: "stray-words", Area: programs, When: Before, Risk: Refusal,
 			Text: "If a script writes `-FLAG false` in a command that makes a change, or names a server without `-id` in `operator raft transfer-leader`, " +
 				"the command now refuses it. Write `-FLAG=false` or `-id=ID`. For `join` and `reload`, put all flags before the arguments."},
+		httpsPortsNote(), redirectsNote(),
 		{ID: "http-ssl", Area: programs, When: Before, Risk: Refusal,
 			Text: "If `CONSUL_HTTP_SSL` has a value such as `yes` although the port is plain HTTP, commands now fail. Unset it."},
 		{ID: "lock-process-group", Area: programs, When: Before, Risk: Outage,

@@ -27,6 +27,7 @@ func agentCases() map[string][]noteCase {
 		"acl-enabled": {
 			unchecked(withoutACLs(looksClosed), "acl.enabled"), clean(withoutACLs(looksClosed).with(files(""))), clean(onClient(looksClosed)),
 		},
+		"prefix-patterns": prefixPatternCases(),
 		"line-ends": {
 			applies(files("# ACLs\racl { enabled = true }\n"), "agent.hcl"), unchecked(nil, "-config-dir"),
 			clean(files("# ACLs\r\nacl { enabled = true }\r\n")), clean(files("# one\r# two\r\nacl { enabled = true }")),
@@ -57,9 +58,7 @@ func aclCases() map[string][]noteCase {
 			applies(policies(`key_prefix "app/secret/*" { policy = "deny" }`), `policy "p0"`), clean(policies(`key_prefix "app/secret/" { policy = "deny" }`)),
 			unchecked(onClient(), "send the command to a server"), clean(withoutACLs()),
 		},
-		"literal-denies": {
-			applies(policies(`key_prefix "app/*/secret" { policy = "deny" }`), `policy "p0"`), clean(policies(`key_prefix "app/*" { policy = "deny" }`)),
-		},
+		"literal-denies": literalRestrictionCases(),
 		"policy-line-ends": {
 			applies(policies("# admins\racl = \"write\"\n"), `["p0"]`), clean(policies("# admins\r\nacl = \"write\"\r\n")),
 		},
