@@ -189,6 +189,16 @@ func TestApplyAndExportWithALimitedToken(t *testing.T) {
 	a.expect(1, "already exists", "export", dir)
 }
 
+func TestExportTakesOnlyItsPrefixes(t *testing.T) {
+	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a.expect(0, "", "apply", newFolder(t, shopFiles("1")))
+	a.expect(0, "", "kv put vault/core/keyring sealed")
+	a.expect(0, "", "kv put -flags=1 service/db/leader db1")
+	a.expect(0, "Keys: 2, policies: 1, config entries: 1.", "export -token=root -prefix=/shop/ -prefix=shop/port", t.TempDir())
+	a.expect(0, `no key starts with "shop/*"`, "export -token=root -prefix=shop/*", t.TempDir())
+	a.expect(1, "-prefix is empty", "export -token=root -prefix=shop/ -prefix=", t.TempDir())
+}
+
 func TestImportStopsAtTheFirstKeyThatFails(t *testing.T) {
 	a := newRealAgent(t, oneServer).waitForLeader()
 	var entries []string
