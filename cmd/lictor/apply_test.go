@@ -129,6 +129,31 @@ func TestApplyStopsAtAWriteAfterItsPlan(t *testing.T) {
 	}
 }
 
+// The write of the gateway unbinds the route, which changes the route's status and index.
+func TestApplyMovesAGatewayWithItsRoute(t *testing.T) {
+	a := newRealAgent(t, oneServer).waitForLeader()
+	folder := func(host string) string {
+		return newFolder(t, map[string]string{
+			"config/web.hcl": `Kind = "service-defaults" Name = "web" Protocol = "http"`,
+			"config/gateway.hcl": fmt.Sprintf(`Kind = "api-gateway" Name = "edge"
+				Listeners = [{ Name = "http", Port = 8080, Protocol = "http", Hostname = %q }]`, host),
+			"config/route.hcl": fmt.Sprintf(`Kind = "http-route" Name = "web" Hostnames = [%q]
+				Parents = [{ Kind = "api-gateway", Name = "edge" }] Rules = [{ Services = [{ Name = "web" }] }]`, host),
+		})
+	}
+	a.expect(0, "Applied 3 of 3", "apply", folder("old.example.com"))
+	a.expect(0, "Applied 2 of 2", "apply", folder("new.example.com"))
+
+	interfere := func(send func() (*http.Response, error)) (*http.Response, error) {
+		a.expect(0, "", "config write", filepath.Join(folder("theirs.example.com"), "config/route.hcl"))
+		return send()
+	}
+	if code, out := a.lictorWithHook(interfere, "apply", folder("ours.example.com")); code != 1 || !strings.Contains(out, "changed after the plan") {
+		t.Errorf("after another's write, the exit code is %d:\n%s", code, out)
+	}
+	a.expect(0, "theirs.example.com", "config read -kind=http-route -name=web")
+}
+
 func TestApplyPrunesCautiously(t *testing.T) {
 	a := newRealAgent(t, serverWithACLs).waitForLeader()
 	files := shopFiles("1")
