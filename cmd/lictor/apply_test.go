@@ -87,6 +87,16 @@ func TestApplyKeepsWhatFilesCannotHold(t *testing.T) {
 	a.expect(1, "Cannot update key shop/port: it has a TTL", "apply", dir)
 }
 
+func TestApplyMovesKeysIntoAValuesFile(t *testing.T) {
+	a := newRealAgent(t, oneServer).waitForLeader()
+	a.expect(0, "Applied 1 of 1", "apply -prune=shop", newFolder(t, map[string]string{"kv/shop/timeout": "9s\n"}))
+	values := func(text string) string { return newFolder(t, map[string]string{"values/shop.yaml": text}) }
+	a.expect(0, "3 to create, 0 to update, 0 to delete", "apply -prune=shop", values("timeout: 9s\nhosts: [db1, db2]\nproxy:\n"))
+	a.expect(0, "0 to create, 0 to update, 1 to delete", "apply -prune=shop", values("timeout: 9s\nhosts: [db1]\nproxy:\n"))
+	a.expect(1, "shop.yaml: line 2:", "apply -prune=shop", values("timeout: 1s\ntimeout: 2s\n"))
+	a.expect(0, "shop/hosts/0:db1\nshop/proxy:\nshop/timeout:9s\n", "kv get -recurse shop/")
+}
+
 func TestApplyNamesTheIntentionIDsThatItRemoves(t *testing.T) {
 	a := newRealAgent(t, oneServer).waitForLeader()
 	a.expect(0, "", "intention create -meta=owner=shop web db")

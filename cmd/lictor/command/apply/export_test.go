@@ -54,6 +54,12 @@ func TestExportWritesOnlyWhatApplyReadsBack(t *testing.T) {
 	}
 }
 
+func TestExportRefusesAFolderWithValuesFiles(t *testing.T) {
+	if checkUnused(writeFolder(t, map[string]string{"values/app.yaml": "a: 1"})) == nil {
+		t.Error("the export would define the file's keys a second time")
+	}
+}
+
 func TestFailedExportLeavesNoFiles(t *testing.T) {
 	x := &export{console: new(cli.Console), files: []exportFile{{path: "kv/a"}, {path: "kv/a"}}}
 	dir := writeFolder(t, map[string]string{"README.md": ""})

@@ -29,7 +29,7 @@ func unusablePath(file string) string {
 	}
 	for name := range strings.SplitSeq(file, "/") {
 		switch {
-		case name == "", name == ".", name == "..":
+		case isOddSegment(name):
 			return "its name has an empty segment, . or .."
 		case len(name) > maxNameLength:
 			return "a segment of its name is too long for a file"
@@ -42,6 +42,9 @@ func unusablePath(file string) string {
 	}
 	return ""
 }
+
+// isOddSegment reports whether cleaning a path or URL would remove the segment.
+func isOddSegment(name string) bool { return name == "" || name == "." || name == ".." }
 
 // parents yields the folders that lead to a file, the outermost first.
 func parents(file string) iter.Seq[string] {
