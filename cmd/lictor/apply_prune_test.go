@@ -26,3 +26,28 @@ func TestApplyKeepsALinkedPolicy(t *testing.T) {
 	a.expect(0, "", "acl role delete -name=clerk")
 	a.expect(0, "Applied 3 of 3", "apply -prune=shop", renamed)
 }
+
+func TestApplyRespectsOtherInventories(t *testing.T) {
+	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a.expect(0, "", "apply -prune=production", newFolder(t, shopFiles("production")))
+	for name, content := range shopFiles("staging") {
+		a.expect(1, "would change objects of the inventory lictor/apply/production", "apply -prune=staging", newFolder(t, map[string]string{name: content}))
+	}
+	a.expect(0, "0 to update", "apply -dry-run", newFolder(t, shopFiles("production")))
+	a.expect(1, "", "kv get lictor/apply/staging")
+
+	moved := func(value string) string {
+		return newFolder(t, map[string]string{"kv/shop/color": value, "kv/design/font": "serif"})
+	}
+	a.expect(0, `lictor/apply/production also lists these objects, so removing their files will not delete them: ["key shop/color"]`,
+		"apply -prune=design", moved("production"))
+	rest := shopFiles("production")
+	delete(rest, "kv/shop/color")
+	a.expect(0, `stay because the inventory lictor/apply/design lists them: ["key shop/color"]`, "apply -prune=production", newFolder(t, rest))
+	a.expect(0, "Applied 1 of 1", "apply -prune=design", moved("blue"))
+
+	a.expect(0, "", "kv put lictor/apply/damaged garbage")
+	a.expect(0, "a deletion will fail", "apply -prune=design", moved("red"))
+	a.expect(1, "would change objects", "apply -prune=staging", moved("green"))
+	a.expect(1, "lictor/apply/damaged is unreadable", "apply -prune=design", newFolder(t, map[string]string{"kv/design/font": "serif"}))
+}
