@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -50,4 +52,15 @@ func TestApplyRespectsOtherInventories(t *testing.T) {
 	a.expect(0, "a deletion will fail", "apply -prune=design", moved("red"))
 	a.expect(1, "would change objects", "apply -prune=staging", moved("green"))
 	a.expect(1, "lictor/apply/damaged is unreadable", "apply -prune=design", newFolder(t, map[string]string{"kv/design/font": "serif"}))
+}
+
+func TestApplyKeepsTheKeysOfAMissingSubmodule(t *testing.T) {
+	a := newRealAgent(t, oneServer).waitForLeader()
+	dir := newFolder(t, map[string]string{".gitmodules": "", "kv/shop/port": "80", "kv/shop/db/host": "db1"})
+	a.expect(0, "", "apply -prune=shop", dir)
+	if err := os.Remove(filepath.Join(dir, "kv/shop/db/host")); err != nil {
+		t.Fatal(err)
+	}
+	a.expect(1, "db is empty, like a git submodule", "apply -prune=shop", dir)
+	a.expect(0, "Applied 1 of 1", "apply -prune=shop -allow-delete-all", dir)
 }
