@@ -1,8 +1,10 @@
 package main
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -63,4 +65,71 @@ func TestApplyKeepsTheKeysOfAMissingSubmodule(t *testing.T) {
 	}
 	a.expect(1, "db is empty, like a git submodule", "apply -prune=shop", dir)
 	a.expect(0, "Applied 1 of 1", "apply -prune=shop -allow-delete-all", dir)
+}
+
+// expectMarks plans the files with the inventory shop, and compares the names of the drifted objects.
+func expectMarks(t *testing.T, a *realAgent, files map[string]string, want ...string) {
+	t.Helper()
+	var plan struct {
+		Changes []struct {
+			Name    string
+			Drifted bool
+		}
+	}
+	if err := json.Unmarshal([]byte(a.expect(2, "", "apply -prune=shop -dry-run -format=json", newFolder(t, files))), &plan); err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, c := range plan.Changes {
+		if c.Drifted {
+			got = append(got, c.Name)
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the plan marks %q, want %q", got, want)
+	}
+}
+
+func TestApplyMarksEditsByHand(t *testing.T) {
+	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	apply := func(files map[string]string) { a.expect(0, "", "apply -prune=shop", newFolder(t, files)) }
+	apply(shopFiles("1"))
+	apply(shopFiles("2"))
+	expectMarks(t, a, shopFiles("3"))
+
+	a.expect(0, "", "apply", newFolder(t, shopFiles("by hand")))
+	a.expect(0, "", "kv delete shop/color")
+	a.expect(0, "", "kv put shop/unlisted 1")
+	next := shopFiles("3")
+	next["kv/shop/new"], next["kv/shop/unlisted"] = "3", "3"
+	expectMarks(t, a, next, "shop", "service-defaults/web", "shop/color", "shop/port")
+	a.expect(2, "shop/color (deleted since the last complete run)\nupdate key    shop/port (changed since the last complete run)\n",
+		"apply -prune=shop -dry-run", newFolder(t, shopFiles("2")))
+
+	// This run records its new key, and then fails. A missing key may now be one that it did not create.
+	if code, out := a.lictorWithHook(failingWrite(2, false), "apply", "-prune=shop", newFolder(t, next)); code != 1 {
+		t.Fatal(out)
+	}
+	expectMarks(t, a, next, "shop", "service-defaults/web", "shop/port")
+	apply(next)
+	expectMarks(t, a, shopFiles("4"))
+
+	// An edit that is committed and applied is no longer one by hand, although that run changes nothing.
+	a.expect(0, "", "kv put shop/port adopted")
+	next["kv/shop/port"] = "adopted"
+	apply(next)
+	expectMarks(t, a, shopFiles("4"))
+}
+
+func TestApplyOnlyWarnsIfItCannotRecordItsTime(t *testing.T) {
+	a := newRealAgent(t, oneServer).waitForLeader()
+	a.expect(0, "", `kv put lictor/apply/shop {"Version":1,"Keys":["port"]}`)
+	a.expect(0, "", "kv put port 80")
+	files := map[string]string{"kv/port": "81"}
+	expectMarks(t, a, files)
+	code, out := a.lictorWithHook(failingWrite(2, false), "apply", "-prune=shop", newFolder(t, files))
+	if code != 0 || !strings.Contains(out, "the end of this run was not recorded") {
+		t.Errorf("exit code %d:\n%s", code, out)
+	}
+	a.expect(0, "81", "kv get port")
 }

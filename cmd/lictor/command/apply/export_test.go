@@ -43,8 +43,8 @@ func TestExportWritesOnlyWhatApplyReadsBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := inventory{}.union(inventory{kept, []string{"team/web"}, []string{"service-defaults/.web", "service-defaults/a/../b"}})
-	if got := f.inventory().encode(); string(got) != string(want.encode()) {
-		t.Errorf("got  %s\nwant %s", got, want.encode())
+	if got := f.inventory(); !got.equal(want) {
+		t.Errorf("got  %q\nwant %q", got, want)
 	}
 	if len(x.leftOut) != len(odd)+3+2+3 {
 		t.Errorf("left out:\n%s", strings.Join(x.leftOut, "\n"))
