@@ -133,3 +133,19 @@ func TestApplyOnlyWarnsIfItCannotRecordItsTime(t *testing.T) {
 	}
 	a.expect(0, "81", "kv get port")
 }
+
+func TestFullInventoryIsSplitAsItsRefusalSays(t *testing.T) {
+	a := newRealAgent(t, oneServer+" limits { kv_max_value_size = 1000 }").waitForLeader()
+	folder := func(teams ...string) string {
+		files := map[string]string{}
+		for _, team := range teams {
+			files["values/"+team+".yaml"] = strings.Repeat("long-", 8) + "name: [1, 2, 3, 4, 5, 6, 7, 8]"
+		}
+		return newFolder(t, files)
+	}
+	a.expect(0, "Applied 16 of 16", "apply -prune=shop", folder("a", "b"))
+	a.expect(1, "move some files unchanged to a second folder", "apply -prune=shop", folder("a", "b", "c"))
+	a.expect(1, "", "kv get c/"+strings.Repeat("long-", 8)+"name/0")
+	a.expect(0, "0 to create", "apply -prune=second", folder("a"))
+	a.expect(0, "8 to create, 0 to update, 0 to delete", "apply -prune=shop", folder("b", "c"))
+}
