@@ -36,6 +36,8 @@ func testSpring(h *programHost) {
 	proccluster.Must(h, err)
 	env := h.applicationEnv("spring")
 	proccluster.Must(h, h.agent.Put(key, "initial"))
+	applyOrders := h.ordersJob()
+	orders := applyOrders("db1", "db2")
 
 	var apps []application
 	ports := []int{7301, 7302}
@@ -52,11 +54,46 @@ func testSpring(h *programHost) {
 	}
 	web := fmt.Sprintf("%[1]s:7301 %[1]s:7302 %[1]s:8080", clientAddr) // the walkthrough registers the last one
 	awaitInstances("web", web)
+	awaitOrders := func(want string) {
+		h.Helper()
+		for i, app := range apps {
+			h.await(app.Daemon, app.Name+" binds the values file", func() error { return hasBody(h.api(ports[i]), "/orders", want) })
+		}
+	}
+	awaitOrders(orders)
+	awaitOrders(applyOrders("db3"))
 	h.followChanges(key, apps...)
 
 	awaitInstances("web", web)
 	h.startInstance("billing", 7303)
 	awaitInstances("billing", clientAddr+":7303")
+}
+
+const ordersValues = `orders:
+  timeout: 9s
+  version: 1.10
+  hosts: [%s]
+  routes:
+    - id: web
+      methods: [GET, "PUT,POST"]
+`
+
+// ordersJob returns a function that runs lictor apply for a values file with these hosts, and for a key whose file ends with a
+// newline. It returns what the Spring application must then bind.
+func (h *programHost) ordersJob() func(hosts ...string) string {
+	h.Helper()
+	token := h.tokenWithRules("orders-job", `key_prefix "config/web/" { policy = "write" } key_prefix "lictor/apply/" { policy = "write" }`)
+	h.write("cluster/kv/config/web/orders/idle", "2m\n")
+	return func(hosts ...string) string {
+		h.Helper()
+		list := strings.Join(hosts, ", ")
+		h.write("cluster/values/config/web.yaml", fmt.Sprintf(ordersValues, list))
+		command := h.command("lictor", "apply", "-prune=web", "cluster")
+		command.Env = append(command.Env, h.envWithToken(token)...)
+		_, err := command.Run()
+		proccluster.Must(h, err)
+		return fmt.Sprintf("Orders[timeout=PT9S, idle=PT2M, version=1.10, hosts=[%s], routes=[Route[id=web, methods=[GET, PUT,POST]]]]", list)
+	}
 }
 
 // testPyConsul runs the manual's Python example. The examples suite runs it with python3-consul2.
@@ -96,7 +133,12 @@ func testPyConsul(h *programHost) {
 // applicationEnv returns the walkthrough's environment for applications, with a token that has only the documented policy.
 func (h *programHost) applicationEnv(policy string) []string {
 	h.Helper()
-	return strings.Fields(strings.ReplaceAll(h.documented(walkthroughPage, "application.env"), "=TOKEN", "="+h.token(applicationsPage, policy)))
+	return h.envWithToken(h.token(applicationsPage, policy))
+}
+
+func (h *programHost) envWithToken(token string) []string {
+	h.Helper()
+	return strings.Fields(strings.ReplaceAll(h.documented(walkthroughPage, "application.env"), "=TOKEN", "="+token))
 }
 
 // startClient starts a program that .ci/clients installs. The gate has none of them, so only their subtests look for them.

@@ -52,7 +52,13 @@ func (h *programHost) fromPage(page, pattern string) string {
 // token creates a token that has only the policy that a page shows as NAME-policy.hcl.
 func (h *programHost) token(page, name string) string {
 	h.Helper()
-	policy := map[string]string{"Name": name, "Rules": h.documented(page, name+"-policy.hcl")}
+	return h.tokenWithRules(name, h.documented(page, name+"-policy.hcl"))
+}
+
+// tokenWithRules creates a policy, and returns the secret of a token that has only that one.
+func (h *programHost) tokenWithRules(name, rules string) string {
+	h.Helper()
+	policy := map[string]string{"Name": name, "Rules": rules}
 	proccluster.Must(h, h.acls.Call("PUT", "/v1/acl/policy", policy, nil))
 	var token struct{ SecretID string }
 	proccluster.Must(h, h.acls.Call("PUT", "/v1/acl/token", map[string]any{"Policies": []any{map[string]string{"Name": name}}}, &token))
