@@ -45,6 +45,7 @@ type reconciler struct {
 	grace       rejoinGrace     // used only by run
 	returned    map[string]bool // see awaitsReturn; used only by run
 	disputed    map[string]bool // members that gossip reports as failed, without confirmation; used only by run
+	removed     removals        // used only by run
 	steppedDown time.Time       // the last attempt; used only by run
 }
 
@@ -78,7 +79,10 @@ const (
 
 // run reconciles changed members immediately and all members every minute. Events only identify members, because they may
 // predate this server's leadership.
-func (rc *reconciler) run(ctx context.Context) { rc.schedulePasses(ctx, rc.reconcile) }
+func (rc *reconciler) run(ctx context.Context) {
+	rc.removed = newRemovals()
+	rc.schedulePasses(ctx, rc.reconcile)
+}
 
 // schedulePasses calls reconcile whenever a pass is due, until ctx is done.
 func (rc *reconciler) schedulePasses(ctx context.Context, reconcile func(ctx context.Context, changed map[string]bool, all bool)) {
@@ -87,7 +91,7 @@ func (rc *reconciler) schedulePasses(ctx context.Context, reconcile func(ctx con
 	reconcile(ctx, nil, true)
 	for {
 		var recheck <-chan time.Time
-		if len(rc.disputed) > 0 {
+		if len(rc.disputed) > 0 || len(rc.removed.returned) > 0 {
 			recheck = time.After(disputeInterval)
 		}
 		select {
@@ -99,6 +103,7 @@ func (rc *reconciler) schedulePasses(ctx context.Context, reconcile func(ctx con
 			reconcile(ctx, names, lost)
 			_ = retry.Sleep(ctx, min(time.Since(start), maxBatchDelay)) // batch events: a pass over thousands of members is slow
 		case <-tick.C:
+			rc.removed.expire()
 			reconcile(ctx, nil, true)
 		case <-ctx.Done():
 			return
@@ -150,6 +155,7 @@ func (rc *reconciler) reconcile(ctx context.Context, changed map[string]bool, al
 	}
 	rc.confirmFailures(ctx, newlyFailed)
 	rc.confirmReturns(awaited)
+	rc.recallAgents()
 	missing := rc.lan.Missing()
 	isMember := func(name string) bool {
 		if !known[name] {
@@ -268,6 +274,7 @@ func (rc *reconciler) reconcileMember(ctx context.Context, m gossip.Member) {
 		}
 	case gossip.StatusAlive, gossip.StatusLeaving: // a rejoined member shows as leaving while its old leave message circulates
 		err = rc.register(ctx, m, catalog.Passing, serfAlive)
+		rc.removed.noteAlive(m.Name)
 	case gossip.StatusFailed:
 		err = rc.register(ctx, m, catalog.Critical, serfFailed)
 	}
@@ -302,6 +309,7 @@ func (rc *reconciler) deregister(ctx context.Context, node, reason string) {
 		return
 	}
 	rc.log.Info("member left, deregistering it from the catalog", "node", node, "reason", reason, "instances", count(catalog.InstancesOn(tx, node)))
+	rc.removed.add(tx, node)
 	if _, err := rc.node.Apply(ctx, &catalog.Deregister{Node: node}); err != nil && ctx.Err() == nil {
 		rc.log.Warn("failed to remove a member from the catalog", "node", node, "error", err)
 	}
