@@ -55,10 +55,10 @@ type Federation struct {
 // New returns a Federation that knows no remote datacenters until WatchWAN runs.
 func New(c Config) *Federation { return &Federation{cfg: c, remotes: map[string]*remoteDC{}} }
 
-// rankInterval is how often servers are sorted again, because coordinates converge slowly.
+// rankInterval is how often servers are sorted again, because coordinates converge slowly, and how often missing ones are joined.
 const rankInterval = time.Minute
 
-// WatchWAN updates the remote server lists until events is closed.
+// WatchWAN updates the remote server lists, and keeps the local servers in the WAN pool, until events is closed.
 func (f *Federation) WatchWAN(events <-chan gossip.Event) {
 	tick := time.NewTicker(rankInterval)
 	defer tick.Stop()
@@ -76,6 +76,7 @@ func (f *Federation) WatchWAN(events <-chan gossip.Event) {
 			}
 		case <-tick.C:
 			f.set(f.cfg.WAN.Servers())
+			f.floodMissing()
 		}
 	}
 }

@@ -39,6 +39,17 @@ func (f *Federation) FloodJoin(m gossip.Member) {
 	})
 }
 
+// floodMissing joins the local servers that the WAN pool does not list as alive. A server's first join fails while a firewall is closed,
+// or until the pool has noticed the failure of its predecessor. Addresses are not compared, because advertise_addr_wan may differ.
+func (f *Federation) floodMissing() {
+	for _, m := range f.cfg.LAN.Servers() {
+		listed, ok := f.cfg.WAN.Member(m.Name + "." + m.Meta.Datacenter)
+		if !ok || listed.Status != gossip.StatusAlive {
+			f.FloodJoin(m)
+		}
+	}
+}
+
 // recallLocalServer joins a local server again that WAN gossip has dropped while LAN gossip lists it as alive. After all servers
 // here have left and come back, a secondary behind mesh gateways repeats their leaves, and nobody gossips to a member that left.
 func (f *Federation) recallLocalServer(e gossip.Event) {
