@@ -4,21 +4,11 @@ import (
 	"context"
 
 	"lictor/internal/acl"
-	aclstore "lictor/internal/acl/store"
 	"lictor/internal/rpc"
 )
 
-// newGuard returns the resolver with which a client agent that omits ACL settings asks its servers. They deny by default whenever it is used.
-func (r *Resolver) newGuard() *aclstore.RemoteResolver {
-	guard := r.newRemote("", func(ctx context.Context, token string) (*aclstore.Resolution, error) {
-		return aclstore.ResolveMethod.Call(ctx, r.backend.Caller, rpc.Header{Token: token}, &struct{}{})
-	})
-	guard.Defaults.AllowAll = false
-	return guard
-}
-
 // Guards reports whether this is a client agent that omits ACL settings, and so must authorize writes with AskServers.
-func (r *Resolver) Guards() bool { return r.guard != nil }
+func (r *Resolver) Guards() bool { return r.guards }
 
 // AskServers implements registry.Guarded.Servers.
 func (r *Resolver) AskServers(ctx context.Context, token string) (acl.Authorizer, error) {
@@ -31,8 +21,8 @@ func (r *Resolver) AskServers(ctx context.Context, token string) (acl.Authorizer
 	if r.matchesRecoveryToken(token) {
 		return acl.Recovery(r.Settings.Node.Name), nil
 	}
-	az, err := r.guard.Resolve(ctx, token)
-	if rpc.CodeOf(err) == acl.CodeDisabled { // the operator is turning ACLs off, and this request reached such a server
+	az, err := r.servers.ResolveWithDefaultDeny(ctx, token) // with acl.enabled, every request fills the cache that serves in an outage
+	if rpc.CodeOf(err) == acl.CodeDisabled {                // the operator is turning ACLs off, and this request reached such a server
 		return acl.AllowAll(), nil
 	}
 	return az, err

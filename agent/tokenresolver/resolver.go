@@ -56,7 +56,7 @@ type Resolver struct {
 	diagnose   server.ResolveFunc       // see server.Resolvers
 	primary    *aclstore.RemoteResolver // set on the servers of a secondary datacenter
 	servers    *aclstore.RemoteResolver // set on client agents
-	guard      *aclstore.RemoteResolver // set on a client agent with config.ACL.Inherits
+	guards     bool                     // this is a client agent with config.ACL.Inherits
 	announced  *AnnouncedPolicy
 	inheriting *inheritingServer // set on a server with config.ACL.Inherits
 	outage     tokenOutage
@@ -74,8 +74,9 @@ func (r *Resolver) Open(b Backend) server.Resolvers {
 	if r.Settings.ACL.Inherits && node != nil {
 		r.inheriting = &inheritingServer{announced: r.announced, node: node, datacenter: r.Settings.Node.Datacenter,
 			primary: r.Settings.Primary(), wanServers: b.WANServers}
-	} else if r.Settings.ACL.Inherits {
-		r.guard = r.newGuard()
+	}
+	if node == nil {
+		r.servers, r.guards = r.serversResolver(), r.Settings.ACL.Inherits
 	}
 	switch {
 	case r.resolve != nil:
@@ -115,25 +116,29 @@ func (r *Resolver) InheritsDeny() bool { return r.inheriting != nil && r.inherit
 
 // clientResolver returns the token resolver of a client agent.
 func (r *Resolver) clientResolver() server.ResolveFunc {
-	r.Metrics.Counter("acl.token.cache_hit") // reported as zero
-	miss, took := r.Metrics.Counter("acl.token.cache_miss"), r.Metrics.Sample("acl.ResolveToken")
-	r.servers = r.newRemote("", func(ctx context.Context, token string) (*aclstore.Resolution, error) {
-		miss.Add(1)
-		return aclstore.ResolveMethod.Call(ctx, r.backend.Caller, rpc.Header{Token: token}, &struct{}{})
-	})
+	r.Metrics.Counter("acl.token.cache_hit") // both are reported from the start
+	r.Metrics.Counter("acl.token.cache_miss")
+	took := r.Metrics.Sample("acl.ResolveToken")
 	return func(ctx context.Context, token string) (acl.Authorizer, error) {
 		defer took.Since(time.Now())
 		return r.servers.Resolve(ctx, token)
 	}
 }
 
+// serversResolver returns the resolver with which a client agent asks its servers.
+func (r *Resolver) serversResolver() *aclstore.RemoteResolver {
+	return r.newRemote("", func(ctx context.Context, token string) (*aclstore.Resolution, error) {
+		if r.Settings.ACL.Enabled { // an agent without ACLs reports none of their metrics
+			r.Metrics.Counter("acl.token.cache_miss").Inc()
+		}
+		return aclstore.ResolveMethod.Call(ctx, r.backend.Caller, rpc.Header{Token: token}, &struct{}{})
+	})
+}
+
 // Reject evicts a token from a client agent's cache.
 func (r *Resolver) Reject(secret string) {
 	if r.servers != nil {
 		r.servers.Reject(secret)
-	}
-	if r.guard != nil {
-		r.guard.Reject(secret)
 	}
 }
 
