@@ -190,11 +190,11 @@ func TestEchoDetector(t *testing.T) {
 	for from, want := range map[string]bool{"10.0.0.1:8301": true, "10.0.0.2:8301": false} {
 		e := &echoDetector{to: netip.MustParseAddrPort("10.0.0.1:8301")}
 		e.recordSent(netip.MustParseAddrPort(from), []byte("ping"))
-		e.recordReceived([]byte("pong"))
+		e.recordReceived([]byte("pong"), nil)
 		if e.detected() {
 			t.Error("unrelated packet detected as an echo")
 		}
-		if e.recordReceived([]byte("ping")); e.detected() != want {
+		if e.recordReceived([]byte("ping"), nil); e.detected() != want {
 			t.Errorf("sent to %s: %v", from, e.detected())
 		}
 	}

@@ -298,7 +298,7 @@ func (t *netTransport) receive() {
 			continue
 		}
 		t.countUDP(n)
-		t.echo.Load().recordReceived(buf[:n])
+		t.echo.Load().recordReceived(buf[:n], t.validator)
 		if t.admission.excluded.suspended.Load() || !t.validator.Packet(buf[:n]) {
 			continue
 		}

@@ -7,7 +7,6 @@ import (
 	"crypto/cipher"
 	"encoding/binary"
 	"io"
-	"slices"
 	"time"
 )
 
@@ -16,41 +15,57 @@ func (v *Validator) Packet(b []byte) bool {
 	if len(b) == 0 {
 		return false
 	}
-	if v.encryptedOnly || v.encrypted(b) {
+	if v.encryptedOnly || v.decrypt(b) != nil {
 		return true
 	}
 	w := packetWalker{Validator: v, budget: maxPacketBytes}
 	return w.message(b, maxDepth) == nil
 }
 
-// encrypted reports whether a key in the keyring decrypts the packet:
+// A Ping names the target and the sender of a probe.
+type Ping struct{ Node, SourceNode string }
+
+// Ping returns the probe in a packet, or the zero value. It ignores a packet that memberlist would drop for its encryption.
+func (v *Validator) Ping(b []byte) (ping Ping) {
+	if plain := v.decrypt(b); plain != nil || v.encryptedOnly {
+		b = plain
+	}
+	w := packetWalker{Validator: v, budget: maxPacketBytes, ping: &ping}
+	_ = w.message(b, maxDepth) // memberlist also handles the parts before a malformed one
+	return ping
+}
+
+// decrypt returns the content of a packet, or nil unless a key in the keyring decrypts it:
 //
 //	+---------+----------+--------------------+
 //	| version | nonce 12 | ciphertext, tag 16 |
 //	+---------+----------+--------------------+
-func (v *Validator) encrypted(b []byte) bool {
+func (v *Validator) decrypt(b []byte) []byte {
 	const version, nonce = 1, 12
 	if v.keyring == nil || len(b) < version+nonce || b[0] > 1 {
-		return false
+		return nil
 	}
-	return slices.ContainsFunc(v.keyring.GetKeys(), func(key []byte) bool {
+	for _, key := range v.keyring.GetKeys() {
 		block, err := aes.NewCipher(key)
 		if err != nil {
-			return false
+			continue
 		}
 		gcm, err := cipher.NewGCM(block)
 		if err != nil {
-			return false
+			continue
 		}
-		_, err = gcm.Open(nil, b[version:version+nonce], b[version+nonce:], nil)
-		return err == nil
-	})
+		if plain, err := gcm.Open(nil, b[version:version+nonce], b[version+nonce:], nil); err == nil {
+			return plain
+		}
+	}
+	return nil
 }
 
 // packetWalker visits the nested messages of one packet. budget is the remaining decompressed size in bytes.
 type packetWalker struct {
 	*Validator
 	budget int
+	ping   *Ping // receives a probe; nil when the packet is validated
 }
 
 func (w *packetWalker) message(b []byte, depth int) error {
@@ -75,8 +90,12 @@ func (w *packetWalker) message(b []byte, depth int) error {
 		return w.message(plain, depth-1)
 	case msgUser:
 		return checkSerf(body)
+	case msgPing:
+		if w.ping != nil {
+			return Decode(body, w.ping)
+		}
 	case msgIndirectPing:
-		if !w.indirectPings.AllowN(time.Now(), 1) {
+		if w.ping == nil && !w.indirectPings.AllowN(time.Now(), 1) {
 			return errMalformed
 		}
 	case msgAlive:
