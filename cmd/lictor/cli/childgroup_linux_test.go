@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"lictor/internal/foundation/sys/subprocess"
 )
 
 // startInGroup starts a process that runs until the test ends. It joins a process group, or leads a new one if group is 0.
@@ -34,14 +36,14 @@ func TestZombiesDoNotDelayTheEndOfAGroup(t *testing.T) {
 		t.Error("a group whose ID belongs to a process counts as that of a reaped child")
 	}
 	_, _ = leader.Process.Kill(), leader.Wait()
-	if !groupRemains(group) || hasOnlyZombies(group) {
+	if !groupRemains(group) || subprocess.HasOnlyZombies(group) {
 		t.Error("the running member was missed")
 	}
 	_ = member.Process.Kill()
 	for err := error(unix.EINTR); errors.Is(err, unix.EINTR); {
 		err = unix.Waitid(unix.P_PID, member.Process.Pid, new(unix.Siginfo), unix.WEXITED|unix.WNOWAIT, nil)
 	}
-	if !groupRemains(group) || !hasOnlyZombies(group) {
+	if !groupRemains(group) || !subprocess.HasOnlyZombies(group) {
 		t.Error("the zombie was missed")
 	}
 }
@@ -59,6 +61,12 @@ type shellJob struct {
 // startShellJob starts a job whose shell runs rest after it has started the command.
 func startShellJob(t *testing.T, rest string, readsSignals bool) *shellJob {
 	t.Helper()
+	return startScript(t, `exec 3<&0; (trap '' TERM; echo started; exec cat <&3) & `+rest, readsSignals)
+}
+
+// startScript starts a job, and waits until it has printed "started".
+func startScript(t *testing.T, script string, readsSignals bool) *shellJob {
+	t.Helper()
 	stdin, input, err1 := os.Pipe()
 	output, stdout, err2 := os.Pipe()
 	if err := errors.Join(err1, err2); err != nil {
@@ -67,7 +75,6 @@ func startShellJob(t *testing.T, rest string, readsSignals bool) *shellJob {
 	_ = output.SetReadDeadline(time.Now().Add(time.Minute))
 	j := &shellJob{t: t, input: input, output: bufio.NewReader(output), lost: make(chan struct{}), stop: make(chan struct{}),
 		signals: make(chan os.Signal), ended: make(chan struct{})}
-	script := `exec 3<&0; (trap '' TERM; echo started; exec cat <&3) & ` + rest
 	console := &Console{Out: stdout, Err: stdout, Signals: j.signals}
 	child, err := console.Start(ChildCommand{Args: []string{"/bin/sh", "-c", script}, Stdin: stdin, LockLost: j.lost})
 	if err != nil {
