@@ -33,7 +33,7 @@ func (s Service) Upstreams(tx *state.Tx, az acl.Authorizer, q *UpstreamsRequest)
 	if err := acl.Require(az, acl.Service, q.Service, acl.Read); err != nil {
 		return result, 0, err
 	}
-	reach := configentry.ReachOf(tx, q.Service, s.DefaultAllow)
+	reach := configentry.ReachOf(tx, q.Service, s.withCurrentDefault(tx).DefaultAllow)
 	var names []string
 	if q.Destinations {
 		names, index = allowedDestinations(tx, reach), configentry.KindsIndex(tx, configentry.ServiceDefaults)

@@ -13,6 +13,14 @@ import (
 type Service struct {
 	Datacenter   string
 	DefaultAllow bool // connections that match no intention are allowed
+	// InheritsDeny, if set, overrides DefaultAllow; see configentry.Service.
+	InheritsDeny func(*state.Tx) bool
+}
+
+// withCurrentDefault returns s with the default policy that is in effect.
+func (s Service) withCurrentDefault(tx *state.Tx) Service {
+	s.DefaultAllow = s.DefaultAllow && (s.InheritsDeny == nil || !s.InheritsDeny(tx))
+	return s
 }
 
 // Dump serves DumpQuery.
@@ -23,6 +31,7 @@ func (s Service) Dump(tx *state.Tx, az acl.Authorizer, q *Request) (Dump, uint64
 	if err := q.Validate(); err != nil {
 		return Dump{}, 0, err
 	}
+	s = s.withCurrentDefault(tx)
 	g := newGraph(s, tx, az, q.Service)
 	var dump Dump
 	var upstreams, downstreams sources
