@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"lictor/internal/enrollment"
+	"lictor/internal/foundation/fanout"
 	"lictor/internal/schema"
 	"lictor/internal/test/kit/proccluster"
 	"lictor/internal/test/kit/wansim"
@@ -168,14 +169,16 @@ func (f *federation) awaitSpareServer(t *testing.T, addr string) {
 	})
 }
 
-// restart runs lictor restart on the servers of a datacenter, one at a time.
-func (f *federation) restart(t *testing.T, servers ...string) {
-	for _, addr := range servers {
-		f.on(t, addr, "lictor restart")
-		if len(servers) > 1 {
-			f.awaitSpareServer(t, addr)
-		}
-	}
+// restart runs lictor restart on all the hosts at once.
+func (f *federation) restart(t *testing.T, addrs ...string) {
+	t.Helper()
+	_, errs := fanout.Call(addrs, func(addr string) (string, error) { return f.command(addr, "restart").Run() })
+	proccluster.Must(t, errors.Join(errs...))
+}
+
+// command returns a lictor command on a host, with the management token. Unlike the shell, it can run beside others.
+func (f *federation) command(addr string, args ...string) proccluster.Command {
+	return f.hosts[addr].command("env", append([]string{"CONSUL_HTTP_TOKEN=" + f.token, "lictor"}, args...)...)
 }
 
 func (f *federation) kill(addrs ...string) {

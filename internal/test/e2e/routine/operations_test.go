@@ -26,6 +26,8 @@ var routineOperations = []operation{
 	{"a CA rotation", rotateCA},
 	{"a rolling restart of the servers", restartServers},
 	{"a rolling restart of the client agents", restartClients},
+	{"a restart of all servers at once", func(s *scenario) { restartAtOnce(s, s.servers) }},
+	{"a restart of all agents at once", func(s *scenario) { restartAtOnce(s, s.agents()) }},
 	{"the replacement of the leader", replaceLeader},
 	{"a backup", backUp},
 	{"a second deploy", deploy},
@@ -55,7 +57,7 @@ func reloadAgents(s *scenario) {
 	}
 }
 
-// restartServers restarts the leader last, as the upgrade guide does.
+// restartServers restarts the leader last.
 func restartServers(s *scenario) {
 	leader := s.awaitHealthy()
 	for _, a := range s.servers {
