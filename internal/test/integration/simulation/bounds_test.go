@@ -30,11 +30,12 @@ const (
 	leafIsValid      guarantee = "a leaf certificate verifies in one trust domain"
 	signingResumes   guarantee = "signing resumes under the current roots"
 	vaultIsUnharmed  guarantee = "nothing in Vault is deleted"
+	votersTakeTurns  guarantee = "voters take turns"
 )
 
 var guarantees = []guarantee{requestsSucceed, failedLeaves, deadAgentLeaves, healthyStays, staysRegistered, watcherIsTold, holderKeepsLock,
 	holderLosesLock, oneHandler, handlerRuns, revokedIsRefused, expiredIsRefused, rollbackIsExact, operatorWorks, tenantIsBounded,
-	leafIsValid, signingResumes, vaultIsUnharmed}
+	leafIsValid, signingResumes, vaultIsUnharmed, votersTakeTurns}
 
 // The bounds of docs/reference/guarantees.md.
 const (

@@ -43,6 +43,7 @@ var faults = []fault{
 	{name: "change the address of", alone: true, inject: (*simulation).changeAddress},
 	{name: "delay the network at the boot of", server: true, alone: true, inject: (*simulation).startBeforeNetwork},
 	{name: "replace the hosts of all servers beside", server: true, alone: true, inject: (*simulation).replaceServerHosts},
+	{name: "restart all servers at once beside", server: true, alone: true, inject: (*simulation).restartAllServers},
 }
 
 type fault struct {

@@ -28,7 +28,7 @@ const (
 	clientCount = 5
 	// firstFixedSeed starts a group of seeds, so the fixed seeds cover every fault and every feature. In this group, each partial fault
 	// gets a long round.
-	firstFixedSeed = 72
+	firstFixedSeed = 36
 	// hangLimit is the real time after which a seed counts as hung. Fake time stops while a goroutine waits for a mutex.
 	hangLimit = 10 * time.Minute
 )
