@@ -134,6 +134,9 @@ func programNotes() []Note {
 		{ID: "utf-8", Area: programs, When: Before, Risk: Refusal,
 			Text: "If transactions, config entries, intentions, auth methods, policies or files for `kv import` are in a legacy encoding, " +
 				"they are now refused. Convert them to UTF-8."},
+		{ID: "voter-turns", Area: programs, When: Before, Risk: Refusal,
+			Text: "If a script runs `leave` on a server, it now fails with 409 while the cluster " +
+				"[cannot spare that voter](docs/operations/upgrade.md#servers-take-turns). Make the script stop or try again, or add `-force`."},
 		{ID: "other-datacenter", Area: programs, When: Before, Risk: Refusal,
 			Text: "If a script passes another `-datacenter` to a command that acts on one agent, such as `members` or `leave`, use `-http-addr` instead."},
 		{ID: "maint-arguments", Area: programs, When: Before, Risk: Refusal,
