@@ -41,17 +41,17 @@ type backupScheduler struct {
 	// mostToRetain returns the highest snapshot_agent.snapshot.retain of any server.
 	mostToRetain func(context.Context) int
 
-	conf       config.Backup
-	since      time.Time          // start of leadership or last configuration change
-	saved      *backup.Last       // the last snapshot of this leader; see lastBackup
-	job        *backup.Job        // of the last attempt, if that succeeded; nil while an attempt uses it
-	forced     bool               // back up now, regardless of the schedule
-	unverified bool               // the last snapshot has not been looked up at the destination
-	cleanedUp  bool               // the service has been removed from other nodes
-	running    chan backupResult  // nil unless an attempt is in flight
-	cancel     context.CancelFunc // cancels that attempt
-	retry      time.Time          // earliest next attempt
-	backoff    retry.Backoff
+	conf        config.Backup
+	since       time.Time          // start of leadership or last configuration change
+	saved       *backup.Last       // the last snapshot of this leader; see lastBackup
+	job         *backup.Job        // of the last attempt, if that succeeded; nil while an attempt uses it
+	forced      bool               // back up now, regardless of the schedule
+	needsLookup bool               // the last snapshot has not been looked up at the destination
+	cleanedUp   bool               // the service has been removed from other nodes
+	running     chan backupResult  // nil unless an attempt is in flight
+	cancel      context.CancelFunc // cancels that attempt
+	retry       time.Time          // earliest next attempt
+	backoff     retry.Backoff
 }
 
 // runBackups is the leader task for scheduled snapshots.
@@ -99,7 +99,7 @@ func (k *backupScheduler) configure(ctx context.Context, conf config.Backup, now
 	k.problems.Forget(problem.BackupFailed)
 	k.forced = k.conf.Enabled() && (k.conf.Local != conf.Local || k.conf.S3 != conf.S3)
 	old := k.conf.Snapshot.Service
-	k.conf, k.since, k.retry, k.cleanedUp, k.unverified = conf, now, time.Time{}, false, true
+	k.conf, k.since, k.retry, k.cleanedUp, k.needsLookup = conf, now, time.Time{}, false, true
 	k.backoff = retry.Backoff{Min: backupRetry, Max: min(backupRetryMax, max(conf.Snapshot.Interval, backupPoll))}
 	if old != "" && old != conf.Snapshot.Service {
 		k.deregister(ctx, old)
@@ -108,7 +108,7 @@ func (k *backupScheduler) configure(ctx context.Context, conf config.Backup, now
 
 func (k *backupScheduler) due(now time.Time) time.Time {
 	due := now
-	if !k.forced && !k.unverified {
+	if !k.forced && !k.needsLookup {
 		due = k.next(now)
 	}
 	if due.Before(k.retry) {
@@ -149,7 +149,7 @@ func (k *backupScheduler) upToDate(last *backup.Last, now time.Time) bool {
 // atDestination reports whether last was written to the configured destination.
 func (k *backupScheduler) atDestination(last *backup.Last) bool {
 	static := k.conf.S3.Static
-	return last.Name != "" && last.Place == k.conf.Destination() && (static == "" || last.Name == static)
+	return last.Name != "" && last.Destination() == k.conf.Destination() && (static == "" || last.Name == static)
 }
 
 // finish records an attempt's result and schedules a retry on failure.
@@ -159,14 +159,14 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 		return
 	}
 	k.running, k.job = nil, r.job
-	k.unverified = false
+	k.needsLookup = false
 	k.forced = r.last == nil && r.err != nil
 	if err := k.record(ctx, r); err != nil {
 		k.forced = true
 		r.err = errors.Join(r.err, fmt.Errorf("record backup result: %w", err))
 	} else if r.last != nil {
 		k.saved = r.last
-		k.log.Info("backup saved and verified", "name", r.last.Name, "destination", r.last.Place, "index", r.last.Index, "bytes", r.last.Size)
+		k.logSaved(r.last)
 	}
 	k.problems.Report(problem.BackupFailed, "", r.err)
 	if r.err == nil {
@@ -176,6 +176,15 @@ func (k *backupScheduler) finish(ctx context.Context, r backupResult) {
 	k.closeJob() // reread credentials and CA files on the next attempt
 	k.metrics.Counter(backupFailures).Inc()
 	k.retry = time.Now().Add(k.backoff.Next())
+}
+
+func (k *backupScheduler) logSaved(last *backup.Last) {
+	attributes := []any{"name", last.Name, "destination", last.Destination(), "index", last.Index, "bytes", last.Size}
+	if last.Verified() {
+		k.log.Info("backup saved and verified", attributes...)
+		return
+	}
+	k.log.Warn("backup saved, but unverified: allow this server to read from the destination", attributes...)
 }
 
 // record stores the result in Raft for later leaders.
@@ -204,7 +213,7 @@ func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
 	output = fmt.Sprintf("No snapshot has been saved yet; this server has run backups since %s.", since.UTC().Format(time.RFC3339))
 	if last.Name != "" {
 		since = last.When()
-		output = fmt.Sprintf("The last good snapshot is %s from %s: index %d, %d bytes, in %s.", last.Name, since.UTC().Format(time.RFC3339), last.Index, last.Size, last.Place)
+		output = describeBackup(&last)
 	}
 	late := now.Sub(since) > limit
 	if late {
@@ -228,6 +237,14 @@ func (k *backupScheduler) checkStatus(now time.Time) (status, output string) {
 		return catalog.Warning, output
 	}
 	return catalog.Passing, output
+}
+
+func describeBackup(last *backup.Last) string {
+	snapshot := fmt.Sprintf("%s from %s: index %d, %d bytes, in %s", last.Name, last.When().UTC().Format(time.RFC3339), last.Index, last.Size, last.Destination())
+	if last.Verified() {
+		return "The last good snapshot is " + snapshot + "."
+	}
+	return "The last snapshot is " + snapshot + ". It is unverified, because the destination denies reading it back."
 }
 
 // updateCatalog registers the backup service and updates its health check.

@@ -1,5 +1,5 @@
-// Package backup saves scheduled snapshots to a directory or S3 bucket, verifies each by reading it back and deletes
-// old ones. The caller handles leadership and status reporting.
+// Package backup saves scheduled snapshots to a directory or S3 bucket, verifies each by reading it back where that is allowed,
+// and deletes old ones. The caller handles leadership and status reporting.
 package backup
 
 import (
@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -20,10 +20,10 @@ import (
 //msgp:ignore Job Archive
 //go:generate go tool msgp -o backup_gen.go -tests=false -io=false
 
-// A Last records the most recent verified snapshot and the failures since.
+// A Last records the most recent snapshot and the failures since.
 type Last struct {
 	Name     string // name at the destination; "" until the first snapshot
-	Place    string // the destination, from Job.Place
+	Place    string // the destination, from Job.Place, and unverifiedSuffix if that applies
 	Time     int64  // start time in Unix nanoseconds
 	Index    uint64 // Raft index of the snapshot
 	Size     int64  // bytes
@@ -34,13 +34,22 @@ type Last struct {
 // When returns the time at which the snapshot was started.
 func (l *Last) When() time.Time { return time.Unix(0, l.Time) }
 
+// unverifiedSuffix follows the Place of a snapshot that could not be read back. The replicated format has no field for that.
+const unverifiedSuffix = " (unverified)"
+
+// Verified reports whether the snapshot was read back.
+func (l *Last) Verified() bool { return !strings.HasSuffix(l.Place, unverifiedSuffix) }
+
+// Destination returns the Job.Place at which the snapshot was saved.
+func (l *Last) Destination() string { return strings.TrimSuffix(l.Place, unverifiedSuffix) }
+
 // lastTable has one row after the first attempt.
 var lastTable = state.NewTable("backup", func(*Last) string { return state.Key("last") })
 
 // Tables lists the package's tables.
 func Tables() []state.AnyTable { return []state.AnyTable{lastTable} }
 
-// Status returns the cluster's backup status. Its Name is "" if there is no verified snapshot.
+// Status returns the cluster's backup status. Its Name is "" if there is no snapshot.
 func Status(tx *state.Tx) Last {
 	if l := lastTable.Get(tx, state.Key("last")); l != nil {
 		return *l
@@ -48,7 +57,7 @@ func Status(tx *state.Tx) Last {
 	return Last{}
 }
 
-// Newest returns the most recent verified snapshot, or nil.
+// Newest returns the most recent snapshot, or nil.
 func Newest(tx *state.Tx) *Last {
 	if l := Status(tx); l.Name != "" {
 		return &l
@@ -60,7 +69,7 @@ func Newest(tx *state.Tx) *Last {
 // whether the last one failed.
 type Note struct {
 	Last  Last   // the new snapshot; Name is "" if there is none
-	Error string // may be set along with a verified snapshot
+	Error string // may be set along with a snapshot
 }
 
 // Apply updates the status and returns no result. Until 0.7.0 is finalized, it ignores a snapshot whose time is not after the
@@ -92,7 +101,8 @@ func Due(last *Last, interval time.Duration, now time.Time) time.Time {
 type Store interface {
 	// Put atomically stores the data that write produces and returns its size.
 	Put(ctx context.Context, name string, write func(io.Writer) error) (int64, error)
-	// Open opens a snapshot for reading. The caller must close it.
+	// Open opens a snapshot for reading. The caller must close it. If reading is denied, the error of Open or of the first Read is
+	// fs.ErrPermission.
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
 	// List returns the names that begin with prefix.
 	List(ctx context.Context, prefix string) ([]string, error)
@@ -148,6 +158,8 @@ func isSnapshotName(prefix, name string) bool {
 // Run saves a snapshot, verifies it by reading it back and then prunes old ones. If saving or verifying fails, the new snapshot is
 // removed and older ones are untouched. If only pruning fails, Run returns both the snapshot and the error.
 //
+// A destination may accept snapshots but deny reading them. Such a snapshot counts like any other, but is not Verified.
+//
 // With a static name, the snapshot is renamed only after verification, so a bad one never replaces a good one. If the rename fails,
 // it stays under its temporary name.
 func (j *Job) Run(ctx context.Context) (*Last, error) {
@@ -159,17 +171,13 @@ func (j *Job) Run(ctx context.Context) (*Last, error) {
 		prefix, retain = j.Static+pendingInfix, 1
 	}
 	last := &Last{Name: snapshotName(prefix, start), Place: j.Place, Time: start.UnixNano()}
-	size, err := j.Store.Put(ctx, last.Name, func(w io.Writer) (err error) {
-		last.Index, err = j.Save(ctx, w)
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("write %s: %w", last.Name, err)
+	if err := j.write(ctx, last); err != nil {
+		return nil, err
 	}
-	if last.Size, err = j.readBack(ctx, last); err == nil && last.Size != size {
-		err = fmt.Errorf("size mismatch: wrote %d bytes, read back %d", size, last.Size)
-	}
-	if err != nil {
+	switch err := j.readBack(ctx, last); {
+	case errors.Is(err, fs.ErrPermission):
+		last.Place += unverifiedSuffix
+	case err != nil:
 		j.discard(cleanup, last.Name)
 		return nil, fmt.Errorf("read %s back: %w", last.Name, err)
 	}
@@ -177,13 +185,43 @@ func (j *Job) Run(ctx context.Context) (*Last, error) {
 	if cleaner, ok := j.Store.(uploadCleaner); ok {
 		cleaner.AbortStaleUploads(ctx, func(name string) bool { return isSnapshotName(prefix, name) })
 	}
-	if j.Static != "" {
-		if err := j.Store.Rename(ctx, last.Name, j.Static); err != nil {
-			return nil, errors.Join(fmt.Errorf("rename %s to %s: %w", last.Name, j.Static, err), pruneErr)
-		}
-		last.Name = j.Static
+	if j.Static == "" {
+		return last, pruneErr
+	}
+	if err := j.giveStaticName(ctx, last); err != nil {
+		return nil, errors.Join(err, pruneErr)
 	}
 	return last, pruneErr
+}
+
+// write saves a snapshot under the name of l, and sets its index and size.
+func (j *Job) write(ctx context.Context, l *Last) (err error) {
+	l.Size, err = j.Store.Put(ctx, l.Name, func(w io.Writer) (err error) {
+		l.Index, err = j.Save(ctx, w)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("write %s: %w", l.Name, err)
+	}
+	return nil
+}
+
+// giveStaticName moves a snapshot from its temporary name to the static one. A bucket must read an object to rename it, so an
+// unverified snapshot is saved again instead.
+func (j *Job) giveStaticName(ctx context.Context, l *Last) error {
+	pending := l.Name
+	l.Name = j.Static
+	if l.Verified() {
+		if err := j.Store.Rename(ctx, pending, j.Static); err != nil {
+			return fmt.Errorf("rename %s to %s: %w", pending, j.Static, err)
+		}
+		return nil
+	}
+	if err := j.write(ctx, l); err != nil {
+		return err
+	}
+	j.discard(ctx, pending)
+	return nil
 }
 
 // CheckExists returns an error unless the snapshot is listed at the current destination.
@@ -195,41 +233,52 @@ func (j *Job) CheckExists(ctx context.Context, l *Last) error {
 	return err
 }
 
-// discard removes a snapshot that failed verification.
+// discard removes a snapshot that failed verification or was replaced.
 func (j *Job) discard(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 	defer cancel()
-	_ = j.Store.Remove(ctx, name) // the caller reports the original error
+	_ = j.Store.Remove(ctx, name) // prune removes a leftover in a later run, or reports that it cannot
 }
 
-// readBack verifies the stored snapshot and returns its size.
-func (j *Job) readBack(ctx context.Context, l *Last) (int64, error) {
+// readBack verifies the stored snapshot. Its error is fs.ErrPermission if reading is denied.
+func (j *Job) readBack(ctx context.Context, l *Last) error {
 	r, err := j.Store.Open(ctx, l.Name)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer r.Close()
 	counted := &countingReader{r: r}
 	index, err := j.Verify(counted)
-	if err != nil {
-		return 0, err
+	switch {
+	case counted.denial != nil:
+		return counted.denial
+	case err != nil:
+		return err
+	case index != l.Index:
+		return fmt.Errorf("snapshot has index %d, expected %d", index, l.Index)
 	}
-	if index != l.Index {
-		return 0, fmt.Errorf("snapshot has index %s, expected %s", strconv.FormatUint(index, 10), strconv.FormatUint(l.Index, 10))
+	if _, err := io.Copy(io.Discard, counted); err != nil {
+		return err
 	}
-	_, err = io.Copy(io.Discard, counted)
-	return counted.n, err
+	if counted.n != l.Size {
+		return fmt.Errorf("size mismatch: wrote %d bytes, read back %d", l.Size, counted.n)
+	}
+	return nil
 }
 
 type countingReader struct {
-	r io.Reader
-	n int64
+	r      io.Reader
+	n      int64
+	denial error // of a read, which Job.Verify need not wrap
 }
 
 // Read implements io.Reader.
 func (c *countingReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	c.n += int64(n)
+	if errors.Is(err, fs.ErrPermission) {
+		c.denial = err
+	}
 	return n, err
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
@@ -120,7 +121,7 @@ func loadTLSConfig(file string) (*tls.Config, error) {
 var errorHints = map[string]string{
 	"NoSuchBucket": "s3_bucket", "InvalidBucketName": "s3_bucket",
 	"InvalidAccessKeyId": "access_key_id", "XAdminUserNotFound": "access_key_id", "SignatureDoesNotMatch": "secret_access_key",
-	"AccessDenied":                 "access_key_id, which needs put, get, list and delete permissions",
+	"AccessDenied":                 "access_key_id, which needs put, list and delete permissions, and get to verify backups",
 	"AuthorizationHeaderMalformed": "s3_region", "InvalidRegion": "s3_region", "PermanentRedirect": "s3_region and s3_endpoint",
 	"NoSuchKey": "whether another process deletes objects in the bucket", "RequestTimeTooSkewed": "the system clock",
 }
@@ -219,9 +220,17 @@ type object struct {
 func (o *object) Read(p []byte) (int, error) {
 	n, err := o.Object.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = o.bucket.withHint(err)
+		err = o.bucket.readError(err)
 	}
 	return n, err
+}
+
+// readError is withHint for a read. The result is also fs.ErrPermission if the credentials are valid, but may not read the object.
+func (b *Bucket) readError(err error) error {
+	if s3Err, ok := errors.AsType[minio.ErrorResponse](err); ok && s3Err.Code == "AccessDenied" {
+		return fmt.Errorf("%w: %w", fs.ErrPermission, b.withHint(err))
+	}
+	return b.withHint(err)
 }
 
 // List implements Store.
