@@ -9346,7 +9346,7 @@ components:
           type: object
         ModifyIndex: {format: int64, type: integer}
         Name: {type: string}
-        PrivateKey: {type: string}
+        PrivateKey: {description: '`<hidden>` without mesh:write', type: string}
       required: [Kind]
       type: object
     JwtProviderEntry:

@@ -23,7 +23,7 @@ func RequestJSON(e *Entry) ([]byte, error) {
 }
 
 // NormalJSON returns e as indented JSON, without the fields that servers maintain and with the defaults that they fill in. An entry
-// has the same result before and after Lictor or Consul stores it. Parse accepts the result.
+// has the same result before and after Lictor or Consul stores it. Parse accepts the result, which has no private key.
 func NormalJSON(e *Entry) ([]byte, error) {
 	c, err := e.Content()
 	if err != nil {
@@ -61,6 +61,8 @@ func normalizeForComparison(c Content) {
 		for i, split := range c.Splits {
 			c.Splits[i].Weight = float32(math.Round(float64(split.Weight*100))) / 100 // Consul's precision
 		}
+	case *Certificate:
+		c.PrivateKey = hiddenKey // a reader does not get it, and servers accept only the key of the certificate
 	case *Gateway:
 		for _, l := range c.Listeners {
 			for i, certificate := range l.TLS.Certificates {
