@@ -94,7 +94,7 @@ func (h agentCheckHandler) heartbeat(r *http.Request, id, status, output string)
 func (h agentCheckHandler) update(w http.ResponseWriter, r *http.Request) (any, error) {
 	id := strings.TrimPrefix(r.URL.Path, "/v1/agent/check/update/")
 	var update checkUpdate
-	if err := decode(r, &update); err != nil {
+	if err := decodeWith(newRegistrationDecoder, r, &update); err != nil {
 		return nil, err
 	}
 	if update.Status == "" || !catalog.ValidStatus(update.Status) {

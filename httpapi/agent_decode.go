@@ -43,7 +43,7 @@ func decodeCheck(r *http.Request) (*catalog.CheckDefinition, error) {
 // It also returns the object with the keys that were sent.
 func decodeDefinition(r *http.Request, body any, t reflect.Type) (map[string]any, error) {
 	var raw json.RawMessage
-	if err := decode(r, &raw); err != nil {
+	if err := decodeWith(newRegistrationDecoder, r, &raw); err != nil {
 		return nil, err
 	}
 	tree := json.NewDecoder(bytes.NewReader(raw))

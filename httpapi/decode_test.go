@@ -122,3 +122,27 @@ func TestWrongTypeNamesNestedField(t *testing.T) {
 	status, _, text := newCatalogServer(t, acl.AllowAll()).do(put, "/v1/catalog/register", `{"Check": {"Definition": []}}`)
 	check(status, text, `array in (Check\.)?Definition: expected an object`)
 }
+
+// The scenario of package apidoc sends the refused bodies to every route.
+func TestHarmlessRepetitionsAreAccepted(t *testing.T) {
+	request := func(body string) *http.Request { return httptest.NewRequest(put, "/", strings.NewReader(body)) }
+	for _, body := range []string{`{"Name": "a"}}`, "{\"Name\": \"a\"}\r\n", `{"Name": "a", "name": "a"}`, `{"Name": "a", "Meta": {"k": "1", "K": "2"}}`} {
+		var got struct {
+			Name string
+			Meta map[string]string
+		}
+		if err := decode(request(body), &got); err != nil || got.Name != "a" {
+			t.Errorf("%s: got %+v, %v", body, got, err)
+		}
+	}
+	if d, _, err := decodeService(request(`{"Name": "web", "Port": 80, "Port": 81}`)); err != nil || d.Port != 81 {
+		t.Errorf("an override in a registration: got %+v, %v", d, err)
+	}
+}
+
+func TestSecondObjectIsFoundBeyondTheFirstRead(t *testing.T) {
+	body := `{"Name": "a"}` + strings.Repeat(" ", 1<<20) + `{"Name": "b"}`
+	if _, _, err := decodeService(httptest.NewRequest(put, "/", strings.NewReader(body))); err == nil || !strings.Contains(err.Error(), "another object") {
+		t.Errorf("got %v", err)
+	}
+}

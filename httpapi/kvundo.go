@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -40,7 +39,7 @@ func (h kvHistoryHandler) apply(_ http.ResponseWriter, r *http.Request) (any, er
 		return nil, err
 	}
 	var restore history.Restore
-	d := json.NewDecoder(bytes.NewReader(body))
+	d := newBodyDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&restore); err != nil {
 		return nil, badRequest("Request decode failed: " + err.Error())

@@ -54,7 +54,7 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	}{Alias: (*Alias)(into)}
 	var body json.RawMessage
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
-	err := newBodyDecoder(limited).Decode(&body)
+	err := newRegistrationDecoder(limited).Decode(&body)
 	if err == nil {
 		err = json.Unmarshal(body, &fields)
 	}
