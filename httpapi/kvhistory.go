@@ -94,7 +94,11 @@ func (h kvHistoryHandler) rollback(_ http.ResponseWriter, r *http.Request) (any,
 // purge handles DELETE /v1/kv-history/revisions/KEY, with ?recurse.
 func (h kvHistoryHandler) purge(_ http.ResponseWriter, r *http.Request) (any, error) {
 	key := strings.TrimPrefix(r.URL.Path, "/v1/kv-history/revisions/")
-	return call(h.Server, r, history.PurgeMethod, &history.Purge{Key: key, Recurse: deletesTree(parameters(r))})
+	recurse, err := parseRecursiveDelete(parameters(r))
+	if err != nil {
+		return nil, err
+	}
+	return call(h.Server, r, history.PurgeMethod, &history.Purge{Key: key, Recurse: recurse})
 }
 
 // settings handles GET /v1/kv-history/settings.

@@ -30,15 +30,17 @@ func catalogRoutes(s *Server) []route {
 	h := catalogHandler{s}
 	return []route{
 		on("/v1/catalog/register", bind(put, h.register, spec.Operation{
-			Summary: "Register or update a node, with an optional service and checks. The body names the datacenter. For a node that runs an agent, use " +
-				"the agent's endpoints, or anti-entropy undoes the change.",
+			Summary: "Register or update a node, with an optional service and checks. A `Datacenter` in the body overrides `dc`. For a node that runs an " +
+				"agent, use the agent's endpoints, or anti-entropy undoes the change.",
 			Permission: "`node:write` to change the node or its checks, and `service:write` for a service, its checks and a proxy's destination.",
+			Features:   spec.Datacenter,
 			Request:    catalog.Register{},
 			Response:   true,
 		})),
 		on("/v1/catalog/deregister", bind(put, h.deregister, spec.Operation{
-			Summary:    "Remove a service, a check, or a whole node if neither ID is given. The body names the datacenter.",
+			Summary:    "Remove a service, a check, or a whole node if neither ID is given. A `Datacenter` in the body overrides `dc`.",
 			Permission: "`node:write`. For a service or its check, `service:write` also suffices.",
+			Features:   spec.Datacenter,
 			Request:    catalog.Deregister{},
 			Response:   true,
 		})),

@@ -40,6 +40,7 @@ func kvRoutes(s *Server) []route {
 			Features:   spec.Read,
 			Params: []spec.Param{
 				spec.Flag("recurse", "Return every entry whose key starts with the path."),
+				spec.String("filter", "With `recurse`, only the entries that [match this expression](api.md#filtering). Excludes `keys`."),
 				spec.Flag("keys", "Return only the key names under the prefix."),
 				spec.String("separator", "With `keys`, cut each name after the first separator that follows the prefix."),
 				spec.String("seperator", "Alias of `separator`."),
@@ -76,7 +77,7 @@ func kvRoutes(s *Server) []route {
 			Permission: "`key:write`. With `recurse`, on every key under the prefix.",
 			Features:   spec.Datacenter,
 			Params: []spec.Param{
-				spec.Flag("recurse", "Delete every key that starts with the path."),
+				spec.Flag("recurse", "Delete every key that starts with the path. A request with `filter` is refused."),
 				spec.Int("cas", "Delete only if this is the key's `ModifyIndex`. Excludes `recurse`."),
 				noteParam,
 			},
@@ -161,7 +162,7 @@ func kvRoutes(s *Server) []route {
 			Summary:    "Purge the history of a key.",
 			Permission: "`key:write`. With `recurse`, on every key under the prefix.",
 			Features:   spec.Datacenter,
-			Params:     []spec.Param{spec.Flag("recurse", "Purge every key that starts with the path.")},
+			Params:     []spec.Param{spec.Flag("recurse", "Purge every key that starts with the path. A request with `filter` is refused.")},
 			Response:   true,
 		})),
 		on("/v1/kv-history/plan/", bind(get, revisions.plan, spec.Operation{

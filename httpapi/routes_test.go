@@ -27,6 +27,7 @@ var rowParameterNames = map[string]string{"tags": "tag", "meta": "node-meta", "f
 // refusedParameters are read only to return an error, by the function that reads them.
 var refusedParameters = map[string]string{
 	"rejectHistoryParameters":         "history revision",
+	"rejectFilter":                    "filter",
 	"parseHistoryRequest":             "peer",
 	"healthHandler.parseServiceQuery": "sg sameness-group",
 	"decodePeering":                   "partition",
@@ -39,7 +40,11 @@ const usesCache = "cached"
 // The parameters that a handler's source reads are those that its operations declare.
 func TestHandlersReadTheDeclaredParameters(t *testing.T) {
 	functions := parseFunctions(t)
-	for _, rt := range routeTable(nil) {
+	var routes []route // without the filters that routeTable adds
+	for _, family := range families {
+		routes = append(routes, family.routes(nil)...)
+	}
+	for _, rt := range routes {
 		for _, b := range rt.bindings {
 			declared := declaredParameters(b.operations)
 			if rt.path == "/v1/watch" { // its parameters are in tables

@@ -147,6 +147,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -280,6 +281,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -443,6 +445,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -763,6 +766,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -784,6 +788,8 @@ paths:
 
         Permission: `acl:read`.
       operationId: getAclTemplatedPolicies
+      parameters:
+        - {$ref: '#/components/parameters/filter'}
       responses:
         "200":
           content:
@@ -1146,6 +1152,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -1811,6 +1818,7 @@ paths:
           schema:
             enum: ["", "true"]
             type: string
+        - {$ref: '#/components/parameters/filter'}
       responses:
         "200":
           content:
@@ -1895,6 +1903,7 @@ paths:
           schema:
             enum: ["", "true"]
             type: string
+        - {$ref: '#/components/parameters/filter'}
       responses:
         "200":
           content:
@@ -2188,10 +2197,12 @@ paths:
   /v1/catalog/deregister:
     put:
       description: |-
-        Remove a service, a check, or a whole node if neither ID is given. The body names the datacenter.
+        Remove a service, a check, or a whole node if neither ID is given. A `Datacenter` in the body overrides `dc`.
 
         Permission: `node:write`. For a service or its check, `service:write` also suffices.
       operationId: putCatalogDeregister
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
       requestBody:
         content:
           application/json:
@@ -2225,6 +2236,7 @@ paths:
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
         - {$ref: '#/components/parameters/cached'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -2403,10 +2415,12 @@ paths:
   /v1/catalog/register:
     put:
       description: |-
-        Register or update a node, with an optional service and checks. The body names the datacenter. For a node that runs an agent, use the agent's endpoints, or anti-entropy undoes the change.
+        Register or update a node, with an optional service and checks. A `Datacenter` in the body overrides `dc`. For a node that runs an agent, use the agent's endpoints, or anti-entropy undoes the change.
 
         Permission: `node:write` to change the node or its checks, and `service:write` for a service, its checks and a proxy's destination.
       operationId: putCatalogRegister
+      parameters:
+        - {$ref: '#/components/parameters/dc'}
       requestBody:
         content:
           application/json:
@@ -2944,6 +2958,7 @@ paths:
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
         - {$ref: '#/components/parameters/cached'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -3043,6 +3058,8 @@ paths:
 
         Permission: None.
       operationId: getCoordinateDatacenters
+      parameters:
+        - {$ref: '#/components/parameters/filter'}
       responses:
         "200":
           content:
@@ -3076,6 +3093,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -3107,6 +3125,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -3280,6 +3299,7 @@ paths:
           schema: {type: string}
         - {$ref: '#/components/parameters/index'}
         - {$ref: '#/components/parameters/wait'}
+        - {$ref: '#/components/parameters/filter'}
       responses:
         "200":
           content:
@@ -4418,6 +4438,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -4486,7 +4507,7 @@ paths:
           required: true
           schema: {type: string}
         - allowEmptyValue: true
-          description: Purge every key that starts with the path.
+          description: Purge every key that starts with the path. A request with `filter` is refused.
           in: query
           name: recurse
           schema:
@@ -4552,6 +4573,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -4638,6 +4660,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -4705,7 +4728,7 @@ paths:
           required: true
           schema: {type: string}
         - allowEmptyValue: true
-          description: Delete every key that starts with the path.
+          description: Delete every key that starts with the path. A request with `filter` is refused.
           in: query
           name: recurse
           schema:
@@ -4748,6 +4771,10 @@ paths:
           schema:
             enum: ["", "true"]
             type: string
+        - description: With `recurse`, only the entries that [match this expression](api.md#filtering). Excludes `keys`.
+          in: query
+          name: filter
+          schema: {type: string}
         - allowEmptyValue: true
           description: Return only the key names under the prefix.
           in: query
@@ -5281,6 +5308,7 @@ paths:
         Permission: Filtered by `agent:read`, which the token needs for at least one agent.
       operationId: getOperatorClusterTargets
       parameters:
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -5347,6 +5375,7 @@ paths:
         Permission: `operator:read`.
       operationId: getOperatorClusterTokens
       parameters:
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -5454,6 +5483,7 @@ paths:
           in: query
           name: local-only
           schema: {type: boolean}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -5536,6 +5566,7 @@ paths:
         Permission: `operator:read`.
       operationId: getOperatorQuota
       parameters:
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -5957,6 +5988,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -5985,6 +6017,7 @@ paths:
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
         - {$ref: '#/components/parameters/cached'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -6231,6 +6264,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -6258,6 +6292,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":
@@ -6290,6 +6325,7 @@ paths:
         - {$ref: '#/components/parameters/stale'}
         - {$ref: '#/components/parameters/max_stale'}
         - {$ref: '#/components/parameters/consistent'}
+        - {$ref: '#/components/parameters/filter'}
         - {$ref: '#/components/parameters/dc'}
       responses:
         "200":

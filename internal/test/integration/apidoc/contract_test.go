@@ -36,12 +36,13 @@ func TestOperationsMatchTheirDeclarations(t *testing.T) {
 	ca, trust := trustedCA(t)
 	c := &contract{
 		server: startServer(t, serverConfig+trust+fakePrometheus(t)), ca: ca, validator: newValidator(t),
-		vars: map[string]string{}, tokens: map[string]string{}, completed: map[string]bool{},
+		vars: map[string]string{}, tokens: map[string]string{}, completed: map[string]bool{}, bodiesChecked: map[string]bool{},
 	}
 	c.runScenario()
+	c.requireAllBodiesChecked()
 	federated := &contract{
 		server: startServer(t, serverConfig+trust+" connect { enable_mesh_gateway_wan_federation = true }"), validator: c.validator,
-		vars: map[string]string{}, tokens: map[string]string{}, completed: c.completed,
+		vars: map[string]string{}, tokens: map[string]string{}, completed: c.completed, bodiesChecked: c.bodiesChecked,
 	}
 	federated.federationStates()
 	for _, o := range operations() {
@@ -62,6 +63,8 @@ type contract struct {
 	vars      map[string]string // for $name in requests
 	tokens    map[string]string // secrets, by the rules of their policy
 	completed map[string]bool   // by operation
+
+	bodiesChecked map[string]bool // by operation
 }
 
 // do sends a request such as "GET /v1/kv/a", which must succeed, with only the permissions that its operation declares.
@@ -101,6 +104,8 @@ func (c *contract) expect(status int, r request) response {
 	if o.Permission != "" {
 		withoutPermission = c.send(r.as(c.tokenWith("")))
 	}
+	c.checkLostValues(o, r)
+	c.checkWriteConditions(o, r)
 	got := c.sendCheckingDatacenter(o, r)
 	if got.status != status {
 		c.t.Errorf("%s %s: want status %d, got %v", r.method, r.target, status, got)
@@ -111,6 +116,9 @@ func (c *contract) expect(status int, r request) response {
 	}
 	if o.Permission != "" && !isRefused(o, withoutPermission, got) {
 		c.t.Errorf("%s %s needs %q, but a token without permissions got %v", r.method, r.target, o.Permission, withoutPermission)
+	}
+	if status == http.StatusOK {
+		c.checkFilter(o, r, got)
 	}
 	isFirstSuccess := status == http.StatusOK && !c.completed[o.String()]
 	if isFirstSuccess && (o.method == "GET" || o.Features.Has(spec.Blocking)) {
