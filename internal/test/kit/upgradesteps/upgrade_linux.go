@@ -2,5 +2,5 @@ package upgradesteps
 
 // UpgradeCases returns at least one case for each blocking upgrade note. Each release starts with none.
 func UpgradeCases() []Case {
-	return patternCases()
+	return append(patternCases(), intentionDefaultCase())
 }
