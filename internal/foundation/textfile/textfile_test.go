@@ -108,3 +108,10 @@ func TestErrorsNameFileAndCause(t *testing.T) {
 		}
 	}
 }
+
+func TestMetadataOfAPreparedQueryKeepsBothSpellings(t *testing.T) {
+	const query = `{"Service": {"NodeMeta": {"a_b": "1", "ab": "2"}, "ServiceMeta": {"env": "1", "Env": "2"}}}`
+	if err := CheckRepeatedKeys([]byte(query)); err != nil {
+		t.Error(err)
+	}
+}
