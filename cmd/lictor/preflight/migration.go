@@ -131,6 +131,16 @@ func programNotes() []Note {
 			Text: "If a program relies on `?stale=false` or another false parameter to turn that option on, remove the value."},
 		{ID: "missing-keys", Area: programs, When: Before, Risk: WrongResult,
 			Text: "If a `?filter` must also return rows that lack the key to which it applies `matches`, add `or \"KEY\" not in MAP`."},
+		{ID: "filter-applies", Area: programs, When: Before, Risk: WrongResult,
+			Text: "If a program sends one `?filter` with all its requests, send it only where it is meant. " +
+				"It now also applies to lists such as tokens, sessions and `?recurse`, which fail if they lack its selectors. " +
+				"With `?keys` or on a recursive delete, it is refused."},
+		{ID: "catalog-datacenter", Area: programs, When: Before, Risk: WrongResult,
+			Text: "If a program sends another datacenter's `?dc` to `/v1/catalog/register` or `deregister` and relies on a local write, " +
+				"remove the parameter. The write now goes to that datacenter, unless the body names one."},
+		{ID: "modify-index", Area: programs, When: Before, Risk: Refusal,
+			Text: "If a script passes `-modify-index` without `-cas` to `kv put` or `config write`, or an empty `?cas=` for a config entry, " +
+				"remove that unless the write must depend on the index. It is no longer ignored."},
 		{ID: "utf-8", Area: programs, When: Before, Risk: Refusal,
 			Text: "If transactions, config entries, intentions, auth methods, policies or files for `kv import` are in a legacy encoding, " +
 				"they are now refused. Convert them to UTF-8."},
