@@ -105,6 +105,7 @@ func TestSmokeClientFailsOver(t *testing.T) {
 
 // A client agent that cannot reach one healthy server uses the others.
 func TestClientAvoidsUnreachableServer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")
@@ -127,6 +128,7 @@ func TestClientAvoidsUnreachableServer(t *testing.T) {
 
 // A client agent avoids a server that is partitioned from its peers.
 func TestClientAvoidsLeaderlessServer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Run(t, 3, 1, "", func(c *Cluster) {
 		client := c.Node("c1")

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 const defaultRaftTiming = "performance { raft_multiplier = 5 }"
@@ -40,6 +42,7 @@ func (n *Node) writeFor(d time.Duration) (outage time.Duration) {
 }
 
 func TestDegradedLeaderIsReplaced(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, fault := range degradations {
 		t.Run(name, func(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 var retainedNames = []string{"web.service.consul.", "web.node.consul.", "all.query.consul.", "near.query.consul."}
@@ -46,6 +48,7 @@ func runningServers(c *Cluster) []*Node {
 }
 
 func TestDNSPrefersOtherServersToRetainedAnswers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, tc := range []struct{ servers, leaders, followers int }{{3, 0, 1}, {3, 1, 0}, {5, 1, 1}} {
 		t.Run(fmt.Sprintf("%+v", tc), func(t *testing.T) {
@@ -68,6 +71,7 @@ func TestDNSPrefersOtherServersToRetainedAnswers(t *testing.T) {
 }
 
 func TestDNSPrefersOtherServersOfRemoteDatacenter(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Federate(t, 2, 3, 1, "", func(f *Federation) {
 		local, remote := f.DC(1), f.DC(2)

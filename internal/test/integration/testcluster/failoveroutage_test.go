@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // lookup returns the response code of an address query, and the first address if there is one.
@@ -112,6 +114,7 @@ func TestFailoverToUnavailableDatacenters(t *testing.T) {
 
 // The first lookup of a name opens a stream. It must find the one server that is left, while gossip still lists the others.
 func TestFirstLookupSkipsDeadRemoteServers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for survivor := range 3 {
 		Federate(t, 2, 3, 1, "", func(f *Federation) {

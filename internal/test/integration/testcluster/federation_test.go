@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // Every agent can send reads, writes, events and snapshot requests to another datacenter.
@@ -271,6 +273,7 @@ func TestRequestsSkipCrashedRemoteServer(t *testing.T) {
 // With UDP blocked between datacenters, gossip over TCP recovers from a partition, marks no live server as failed, and still
 // detects a failure promptly.
 func TestFederationWithoutUDP(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Federate(t, 3, 2, 0, `gossip_wan { transport = "tcp" }`, func(f *Federation) {
 		f.BlockUDP()
@@ -535,6 +538,7 @@ func TestForwardedReadCountsOnce(t *testing.T) {
 
 // If only one local server can reach another datacenter, it relays for the others.
 func TestLocalServerRelaysForOthers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Federate(t, 2, 3, 1, "", func(f *Federation) {
 		local, remote := f.DC(1), f.DC(2)
@@ -568,6 +572,7 @@ func TestLocalServerRelaysForOthers(t *testing.T) {
 
 // Cross-datacenter requests avoid a server that is partitioned from its peers.
 func TestRequestsAvoidLeaderlessRemoteServer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Federate(t, 2, 3, 0, "", func(f *Federation) {
 		local, remote := f.DC(1).Leader(), f.DC(2)
@@ -614,6 +619,7 @@ acl { enabled = true default_policy = "allow" enable_token_replication = true to
 
 // Requests from all other agents keep succeeding while a datacenter's servers are replaced one at a time.
 func TestRollingReplacementOfRemoteServers(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Federate(t, 3, 1, 1, `autopilot { server_stabilization_time = "1s" }`, func(f *Federation) {
 		remote := f.DC(2)

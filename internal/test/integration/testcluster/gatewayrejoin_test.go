@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // registerAll registers the gateways, and waits until the datacenters are federated and their gossip is quiet.
@@ -30,6 +32,7 @@ func (f *gatewayFederation) leaveAll(dc int) {
 }
 
 func TestDatacenterReturnsThroughGatewaysAfterItsServersLeft(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []struct {
 		dc, servers int
 		pause       time.Duration // between the servers' starts

@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"lictor/internal/test/kit/tier"
 )
 
 func TestAutopilotGaugesAreCurrentOnEveryServer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Run(t, 3, 0, `autopilot { cleanup_dead_servers = false }`, func(c *Cluster) {
 		expect := func(value int) {

@@ -11,6 +11,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/foundation/retry"
+	"lictor/internal/test/kit/tier"
 )
 
 // springCheck has the timing of Spring Cloud Consul, which sends a heartbeat every 20 s and does not retry.
@@ -69,6 +70,7 @@ func (c *Cluster) expectNoFailure(service string) {
 }
 
 func TestLossOfAnAgentExpiresNoHealthyInstance(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, fault := range map[string]func(*Cluster, *Node){
 		"partition":     (*Cluster).Cut,
@@ -119,6 +121,7 @@ func TestAgentThatKeepsCrashingKeepsNoDeadInstance(t *testing.T) {
 }
 
 func TestTimeStopsWhileNoAgentForwardsHeartbeats(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Run(t, 3, 0, "", func(c *Cluster) {
 		n := c.Add("c1", false, clusterRegistrationConfig)
@@ -147,6 +150,7 @@ func TestTimeStopsWhileNoAgentForwardsHeartbeats(t *testing.T) {
 
 // The instances expire here, because the leader cannot tell that they are unable to use the agents that still work.
 func TestOutageOfOneHeartbeatPathDeregistersNothing(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, name := range []string{"agent", "load balancer", "all heartbeats"} {
 		t.Run(name, func(t *testing.T) {

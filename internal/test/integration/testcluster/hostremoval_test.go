@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // awaitSavedServers waits until n has saved the address of every server, which it does within a second of their joins.
@@ -55,6 +57,7 @@ func (c *enrolledCluster) expectEvicted(n *Node) {
 }
 
 func TestRemovedHostIsEvictedUntilItJoinsAgain(t *testing.T) {
+	tier.Long(t)
 	for _, role := range []string{"leader", "follower", "client"} {
 		for _, returns := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/returns=%t", role, returns), func(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // addJoining starts an agent whose retry_join has exactly the given hosts of 10.0.0.0/24. Agents are numbered from 1.
@@ -163,6 +165,7 @@ func TestRetryJoinWAN(t *testing.T) {
 
 // In each case, only a repeated join could connect the empty primary at 10.0.0.4 to the secondary.
 func TestRetryJoinWANKeepsReplicas(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const entry, lists = "/v1/config/service-defaults/web", `retry_join_wan = ["10.0.0.1", "10.0.0.2", "10.0.0.4"]`
 	for _, joiner := range []string{"restarted secondary", "primary", "third datacenter"} {

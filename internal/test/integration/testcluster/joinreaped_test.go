@@ -4,10 +4,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // The primary is unreachable for longer than reconnect_timeout_wan, so the secondary no longer lists its servers.
 func TestRetryJoinWANAfterPrimaryIsReaped(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	const entry = "/v1/config/service-defaults/web"
 	for name, returns := range map[string]bool{"same primary": true, "rebuilt primary": false, "restarted secondary": true} {

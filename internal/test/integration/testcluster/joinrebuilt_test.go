@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // rebuild is a production server, a snapshot of it, and a client whose retry_join also has the address of the next server.
@@ -63,6 +65,7 @@ func (r *rebuild) failOver() {
 }
 
 func TestClientStaysInRebuiltCluster(t *testing.T) {
+	tier.Long(t)
 	runRebuilds(t, "new", map[string]func(*rebuild){
 		"rebuilt before the failure is detected": (*rebuild).failOver,
 		"restored after the client has joined": func(r *rebuild) {
@@ -96,6 +99,7 @@ func TestClientStaysInRebuiltCluster(t *testing.T) {
 }
 
 func TestClientReturnsFromCopy(t *testing.T) {
+	tier.Long(t)
 	strayToStaging := func(r *rebuild) {
 		r.restore()
 		r.Sleep(10 * time.Second)

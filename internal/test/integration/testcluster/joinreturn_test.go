@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"lictor/gossip"
+	"lictor/internal/test/kit/tier"
 )
 
 func (n *Node) readsFrom(cluster string) bool {
@@ -40,6 +41,7 @@ func runStrayed(t *testing.T, scenario func(s strayed)) {
 }
 
 func TestClientsReturnToFormerCluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, meanwhile := range map[string]func(strayed){
 		"running": func(strayed) {},
@@ -136,6 +138,7 @@ func (s strayed) cutOverAndBack() {
 }
 
 func TestClientStaysInNewCluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, meanwhile := range map[string]func(strayed){
 		"join": func(s strayed) {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // kvReplicationConfig returns HCL that replicates a prefix from a datacenter.
@@ -65,6 +67,7 @@ func (c *Cluster) keys(prefix string) []string {
 // KV replication follows writes and deletions through a partition, a leader change on either side, and a snapshot restore at the
 // source.
 func TestKVReplicationSurvivesFaults(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Federate(t, 2, 3, 0, "", func(f *Federation) {
 		source, replica := f.DC(1), f.DC(2)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"lictor/internal/foundation/problem"
+	"lictor/internal/test/kit/tier"
 )
 
 const (
@@ -253,6 +254,7 @@ func TestHealthyClusterStaysQuiet(t *testing.T) {
 
 // Replication and the other loops between datacenters are quiet as well.
 func TestHealthyFederationStaysQuiet(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	replication := ` primary_datacenter = "dc1" acl { enable_token_replication = true tokens { replication = "` + managementToken + `" } }`
 	Federate(t, 2, 3, 0, quietConfig+"\n"+quietSecureConfig+replication, func(f *Federation) {

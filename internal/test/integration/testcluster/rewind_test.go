@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // snapshotNow makes a server write a Raft snapshot, which is its state after a restart.
@@ -110,6 +112,7 @@ func TestIdleRestartedServerServesStaleReadsInOutage(t *testing.T) {
 
 // A client agent's stale read moves on at once from a restarted server to one that has kept running.
 func TestStaleReadSkipsRestartedServer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Run(t, 5, 1, "", func(c *Cluster) {
 		client, servers := c.Node("c1"), c.servers()

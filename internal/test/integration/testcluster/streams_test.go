@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lictor/internal/test/kit/tier"
 )
 
 // watchKey starts a blocking query and waits until its stream is open.
@@ -73,6 +75,7 @@ func TestStreamsSpreadOverServers(t *testing.T) {
 }
 
 func TestStreamsLeaveFailedServer(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		fail         func(*Node)

@@ -16,6 +16,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"lictor/internal/foundation/tlsconfig"
+	"lictor/internal/test/kit/tier"
 )
 
 // A certIssuer writes certificates to a cluster's directory.
@@ -110,6 +111,7 @@ func TestEncryptedCluster(t *testing.T) {
 
 // An agent without a server certificate of this datacenter cannot join Raft, although gossip admits it.
 func TestNoServerWithoutItsCertificate(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	Run(t, 0, 0, "", func(c *Cluster) {
 		o := newCertIssuer(c)
