@@ -141,7 +141,7 @@ func (h *programHost) envWithToken(token string) []string {
 	return strings.Fields(strings.ReplaceAll(h.documented(walkthroughPage, "application.env"), "=TOKEN", "="+token))
 }
 
-// startClient starts a program that .ci/clients installs. The gate has none of them, so only their subtests look for them.
+// startClient starts a program that .ci/clients installs. The other programs do not need them, so only their subtests look for them.
 func (h *programHost) startClient(name string, env []string, program string, args ...string) proccluster.Daemon {
 	h.Helper()
 	if _, err := exec.LookPath(program); err != nil {

@@ -8,7 +8,7 @@
 //   - applications_test.go lists the applications. They run throughout, and report every disturbance.
 //   - operations_test.go lists the operations, which run in order. After each, no application may have reported anything.
 //     restart_test.go restarts several agents at once.
-//     enrollment_test.go has those that change hosts, keys and certificates, and the list for TestHostTurnover, which the gate skips.
+//     enrollment_test.go has those that change hosts, keys and certificates, and the list for TestHostTurnover.
 //
 // busy_test.go runs the same applications beside one that saturates a server. fleet_test.go rotates with 100 client agents.
 //
