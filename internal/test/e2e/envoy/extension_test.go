@@ -135,9 +135,8 @@ type middle struct {
 	web, other caller
 }
 
-func startMiddle(t *testing.T) middle { return startMiddleIn(startMesh(t, options{drain: shortDrain})) }
-
-func startMiddleIn(m *mesh) middle {
+func startMiddle(t *testing.T) middle {
+	m := startMesh(t, options{drain: shortDrain})
 	m.allow("web", "api")
 	m.launchSidecar(instance{service: "rpc"})
 	api := m.startSidecar(instance{service: "api", upstreams: upstreams("rpc")})

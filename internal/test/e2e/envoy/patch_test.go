@@ -5,8 +5,6 @@ package envoy
 import (
 	"net"
 	"testing"
-
-	"lictor/internal/test/kit/proccluster"
 )
 
 func TestPatchesSurviveEndpointChange(t *testing.T) {
@@ -35,22 +33,30 @@ func TestPatchesSurviveEndpointChange(t *testing.T) {
 	awaitDenied(t, s.other, httpRequests())
 }
 
-// This release refuses to store such patches, so the server runs the previous one.
+// bootstrapExtensions is extend for extensions that the API refuses. Older data can have them, and so can config_entries.bootstrap.
+func (m *mesh) bootstrapExtensions(service string, extensions ...object) {
+	m.t.Helper()
+	entry := object{"Kind": "service-defaults", "Name": service, "Protocol": services()[service], "EnvoyExtensions": extensions}
+	m.server.Set(object{"config_entries": object{"bootstrap": []object{entry}}})
+	must(m.t, m.server.WriteConfig())
+	must(m.t, m.server.Call("DELETE", "/v1/config/service-defaults/"+service, nil, nil))
+	must(m.t, m.server.Call("PUT", "/v1/agent/reload", nil, nil))
+}
+
 func TestPatchCannotRemoveMutualTLSOrIntentions(t *testing.T) {
 	type removal struct{ direction, resourceType, path string }
 	forEach(t, map[string]removal{
 		"filter_chains":    {"inbound", "listener", "/filter_chains"},
 		"transport_socket": {"outbound", "cluster", "/transport_socket"},
 	}, func(t *testing.T, r removal) {
-		m := startMesh(t, options{drain: shortDrain, configure: func(server, _ *proccluster.Agent) { server.Path = proccluster.PreviousBinary() }})
-		s, invalid := startMiddleIn(m), patch(r.direction, r.resourceType, r.path, nil)
-		s.extend("api", invalid, patch(r.direction, "cluster", "/per_connection_buffer_limit_bytes", 40001), lua("inbound", marking("next")))
+		s, invalid := startMiddle(t), patch(r.direction, r.resourceType, r.path, nil)
+		s.bootstrapExtensions("api", invalid, patch(r.direction, "cluster", "/per_connection_buffer_limit_bytes", 40001), lua("inbound", marking("next")))
 		s.awaitConfig(s.api, "dynamic_active_clusters", `"per_connection_buffer_limit_bytes":40001`)
 		awaitHeaders(t, s.web, "api", marks("next", "next"))
 		s.awaitClosed("") // rpc accepts only mutual TLS
 		awaitDenied(t, s.other, httpRequests())
 		must(t, s.WaitLog(r.path[1:]))
-		s.extend("api", required(invalid))
+		s.bootstrapExtensions("api", required(invalid))
 		s.awaitClosed(r.direction)
 		s.extend("api")
 		s.awaitClosed("")
