@@ -56,36 +56,13 @@ func TestMetricNamesStay(t *testing.T) {
 		}
 		after := s.usedMetrics()
 		for _, name := range slices.Sorted(maps.Keys(before)) {
-			if value, ok := after[name]; ok && (!isRBACResult(name) || before[name] == 0 || value > 0) {
-				continue
-			}
-			if !hasSuccessor(name, before[name], after) {
+			value, exists := after[name]
+			stoppedCounting := isRBACResult(name) && before[name] > 0 && value == 0
+			if !exists || stoppedCounting {
 				t.Errorf("%s is gone, or no longer counts", name)
 			}
 		}
 	})
-}
-
-// hasSuccessor reports whether the upgrade notes name another metric in place of this one, and that has a value if this one had.
-func hasSuccessor(name string, value uint64, after map[string]uint64) bool {
-	proxy, metric, _ := strings.Cut(name, ": ")
-	for old, successor := range map[string]string{
-		`^connect_authz\.rbac\.denied$`:                         `listener\..*\.ssl\.fail_verify_san`,
-		`^http\..*\.rbac\.(\w+)$`:                               `extension_config_discovery\.http_filter\..*rbac\.$1`,
-		`^listener\..*\.(unnamed_\w*cert_e3b0c442)\.(expi\w+)$`: `listener\..*\.$1/\w+\.$2`,
-	} {
-		renamed := regexp.MustCompile(old)
-		if !renamed.MatchString(metric) {
-			continue
-		}
-		want := regexp.MustCompile("^" + regexp.QuoteMeta(proxy) + ": " + renamed.ReplaceAllString(metric, successor) + "$")
-		for other, now := range after {
-			if want.MatchString(other) && (now > 0 || value == 0) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 func isRBACResult(name string) bool {

@@ -109,7 +109,7 @@ func TestSubchart(t *testing.T) {
 func TestNewValuesAreOptional(t *testing.T) {
 	t.Parallel()
 	chart := copyChart(t, t.TempDir())
-	want, err := kube.run("", "helm", "template", "lictor", chart, allComponents, "--set=client.dataHostPath=") // the previous default
+	want, err := kube.run("", "helm", "template", "lictor", chart, allComponents)
 	must(t, err)
 	old, err := kube.run("", "helm", "show", "values", filepath.Join(repository, "bin/chart-"+proccluster.Previous().Commit+".tgz"))
 	must(t, errors.Join(err, writeFile(filepath.Join(chart, "values.yaml"), []byte(old), 0o644)))
