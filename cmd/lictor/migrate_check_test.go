@@ -118,7 +118,7 @@ func TestMigrateCheckCountsWhatItCouldNotCheck(t *testing.T) {
 		"catalog/datacenters": `["dc1"]`, "connect/ca/configuration": `{"Provider":"consul"}`,
 	})
 	code, out, stderr := invoke("migrate", "check", "-http-addr="+address)
-	if code != 3 || !strings.Contains(out, `NOT CHECKED The check "dropped-checks"`) || !strings.Contains(out, "Not checked: 3.") {
+	if code != 3 || !strings.Contains(out, `NOT CHECKED The check "dropped-checks"`) || !strings.Contains(out, "Not checked: 2.") {
 		t.Errorf("without files: exit code %d\n%s%s", code, out, stderr)
 	}
 	if strings.Contains(out, "`kv export`") || strings.Contains(out, "Envoy") {

@@ -59,9 +59,9 @@ func healthNotes() []Note {
 		{ID: "dropped-checks", Area: health, When: Before, Risk: Outage, Blocking: true, applies: inFiles(revivesChecks),
 			Text: "If a service's file has several `check` blocks, or two checks have one ID, all of them now run and can fail. " +
 				"Remove the unwanted ones. List the others under `checks`, each with its own ID."},
-		{ID: "disabled-scripts", Area: health, When: Before, Risk: Outage, Blocking: true, applies: disablesStoredScripts,
-			Text: "If a script check was registered through the API before `enable_script_checks` was turned off, it now turns critical. " +
-				"Define it in a file under the same ID, or delete its file from `checks` in the data directory."},
+		{ID: "disabled-scripts", Area: health, When: Before, Risk: Outage, applies: inFiles(storesDisabledScripts),
+			Text: "If a script check was registered through the API and the files lack `enable_script_checks`, start Lictor with `-enable-script-checks`, " +
+				"or the check turns critical. You can instead define it in a file under the same ID, or delete its file from `checks` in the data directory."},
 		{ID: "sidecar-alias", Area: health, When: Before, Risk: Outage, applies: sidecarsHideCriticalServices,
 			Text: "If a `sidecar_service` has checks of its own, it now also leaves the mesh while its service is critical. " +
 				"Repair or remove a service check that fails although the mesh reaches the service."},

@@ -37,9 +37,8 @@ func agentCases() map[string][]noteCase {
 			clean(files(`service { name = "web" checks = [{ ttl = "1m" }, { ttl = "2m" }] }`)),
 		},
 		"disabled-scripts": {
-			applies(stored(local), `["disk"]`), applies(stored(""), `["disk"]`),
-			warns(stored("").with(fixture{debugConfig: `"EnableRemoteScriptChecks":true`}), "-enable-script-checks"),
-			unchecked(nil, "-config-dir"), clean(stored("enable_script_checks = true")),
+			warns(stored(local), `["disk"]`), warns(stored(""), `["disk"]`),
+			manual(nil), clean(stored("enable_script_checks = true")),
 			clean(stored(local + `check { id = "disk" name = "disk" args = ["df"] interval = "1m" }`)),
 			clean(stored(local + `service { name = "web" check { id = "disk" args = ["df"] interval = "1m" } }`)),
 			clean(fixture{configFile: "", storedCheck: `{"Check":{"CheckID":"_node_maintenance"},"ChkType":null}`}),
