@@ -1659,10 +1659,18 @@ paths:
   /v1/agent/leave:
     put:
       description: |-
-        Leave the cluster gracefully, then shut down.
+        Leave the cluster gracefully, then shut down. A voter waits about five seconds for its turn. After a 409 with the reason `quorum_at_risk`, it keeps running.
 
         Permission: `agent:write`.
       operationId: putAgentLeave
+      parameters:
+        - allowEmptyValue: true
+          description: Leave although the cluster cannot spare this server.
+          in: query
+          name: force
+          schema:
+            enum: ["", "true"]
+            type: string
       responses:
         "200": {description: Success.}
         default: {$ref: '#/components/responses/Error'}
@@ -1879,10 +1887,18 @@ paths:
   /v1/agent/restart:
     put:
       description: |-
-        Restart with the installed binary, without leaving the cluster. After a 200, `/v1/agent/ready` fails until the new agent serves. A 409 gives the reason for a refusal, such as an invalid configuration, and the agent keeps running.
+        Restart with the installed binary, without leaving the cluster. After a 200, `/v1/agent/ready` fails until the new agent serves. A 409 gives the reason for a refusal, such as an invalid configuration, and the agent keeps running. A voter waits about five seconds for its turn. Repeat a request that is refused with `quorum_at_risk`.
 
         Permission: `agent:write`.
       operationId: putAgentRestart
+      parameters:
+        - allowEmptyValue: true
+          description: Restart although the cluster cannot spare this server.
+          in: query
+          name: force
+          schema:
+            enum: ["", "true"]
+            type: string
       responses:
         "200": {description: Success.}
         default: {$ref: '#/components/responses/Error'}
