@@ -18,6 +18,10 @@ import (
 // An agent on a cloned machine has the name and node ID of the original. To other members it looks like an agent that changed its
 // address. So an agent that is listed at another address pings that address before it merges, and refuses the merge if another
 // agent responds. On a host with several addresses the ping may reach the agent itself, which echoDetector recognizes.
+//
+// One race remains. The original also pings the clone to identify it, and that ping carries any pending broadcasts. If the ping
+// overtakes the response to the join, the clone lists the members that those broadcasts name. Its join still fails, and those
+// members keep the original's address.
 
 // clonePings is the number of pings sent to a possible clone, to allow for packet loss.
 const clonePings = 2

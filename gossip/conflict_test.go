@@ -131,7 +131,7 @@ func TestLiveMemberKeepsNodeID(t *testing.T) {
 func TestCloneIsRejectedWhileOriginalIsAlive(t *testing.T) {
 	simulate(t, func(s *sim) {
 		s.cluster(3, nil)
-		time.Sleep(time.Minute) // drain the broadcasts, which would race with the clone check; see DESIGN.md
+		time.Sleep(time.Minute) // drain the broadcasts, which would race with the clone check; see clonecheck.go
 		var out lockedBuffer
 		clone := s.start(9, func(c *Config) {
 			logged(&out)(c)

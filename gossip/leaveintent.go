@@ -27,6 +27,9 @@ const (
 // leaveSerf runs serf's Leave, which sends all copies of the leave intent and then announces the departure. Others route to this agent
 // until the departure, and list it as failed if that overtakes the intent. The intent therefore goes to them directly first, so that
 // its copies can be hastened. A pool with more members than direct packets needs the time of regular gossip.
+//
+// In a small WAN pool, one regular round sends all copies, so the departure can precede most direct packets. Under heavy packet
+// loss, a member may then list this agent as failed until the intent arrives.
 func (p *Pool) leaveSerf(in *instance) error {
 	if in.serf.Memberlist().NumMembers() > directRounds*directTargets {
 		return in.serf.Leave()
@@ -90,6 +93,7 @@ func (p *Pool) sendOwnIntent(ctx context.Context, s *serf.Serf, intent []byte) {
 
 // withoutLeaving removes the Lamport times of the leaving members from serf's push/pull state. The receiver would take each for the
 // time of a join, discard the leave intent when that arrives, and then list the member as failed.
+// Consul agents do send those times, and a later push/pull corrects the failure that they cause.
 func withoutLeaving(state []byte, members []serf.Member) []byte {
 	const field = "StatusLTimes"
 	leaving := slices.DeleteFunc(members, func(m serf.Member) bool { return m.Status != serf.StatusLeaving })

@@ -57,9 +57,13 @@ func (p *Pool) RememberForceLeave(name string, prune bool) {
 	}
 }
 
-// postponePrune reports whether a received prune must be withheld from serf, because its member is alive or leaving here. Serf would
-// block for several seconds, and then erase the member even if it is running. The intent is delivered once the member has failed or
-// left, unless it is dropped for a reason that RememberForceLeave lists. The caller may reuse intent.
+// postponePrune reports whether a received prune must be withheld from serf, because its member is alive or leaving here. The caller
+// may reuse intent.
+//
+// A prune can overtake the news of the member's failure, or arrive after its restart. Serf would then sleep for 6 s (8 s in the WAN
+// pool) with its member lock held, and erase the member even if it is running. The intent is therefore delivered only once the member
+// has failed or left, unless it is dropped for a reason that RememberForceLeave lists. It is delivered unchanged, so that other agents
+// treat its copies as duplicates.
 func (p *Pool) postponePrune(name string, clock uint64, intent []byte) bool {
 	s, err := p.running()
 	if err != nil {

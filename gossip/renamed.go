@@ -4,6 +4,9 @@ import "cmp"
 
 // OnePerID returns members without the former names of renamed agents, in the same order. Of the members with one node ID, it keeps
 // the one that is alive, or else leaving. Among equals, it keeps the one that joined or was alive last.
+//
+// The status alone cannot decide between two members that are gone. Preferring the one that left would take the old name's leave for
+// the agent's, and preferring the one that failed would let the old name's failure hide a leave.
 func (p *Pool) OnePerID(members []Member) []Member {
 	chosen := make(map[string]int, len(members))
 	for i := range members {

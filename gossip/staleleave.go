@@ -14,9 +14,17 @@ import (
 // staleLeaveInterval is the time between checks for stale leave intents. A graceful leave normally takes less.
 const staleLeaveInterval = 10 * time.Second
 
-// repairStaleLeaves sends a leave intent to each member that is leaving in two consecutive checks. A live member refutes it by
-// broadcasting a newer join intent. Serf never tells a member about a leave intent that it derived from a push/pull, so the
-// member would otherwise stay leaving; see DESIGN.md. It runs until the context ends.
+// repairStaleLeaves sends a leave intent to each member that is leaving in two consecutive checks. It runs until the context ends.
+//
+// It repairs the result of this race:
+//
+//  1. An agent misses the alive message of a member that has rejoined. It still lists the member as left, but records the Lamport
+//     time of its join intent.
+//  2. In a push/pull, the other side derives a leave intent with that time plus one, and marks the member as leaving.
+//  3. Serf does not broadcast a derived intent, and later push/pulls pass its time on as that of a join.
+//
+// The member therefore never hears of the intent, and its next failure would count as a leave. A live member that receives an intent
+// refutes it by broadcasting a newer join intent. That is serf's own behavior, so Consul agents refute too, but they run no such check.
 func (p *Pool) repairStaleLeaves(ctx context.Context, s *serf.Serf) {
 	var previous map[string]bool
 	for {

@@ -29,6 +29,7 @@ func (c *idCounter) advance() {
 }
 
 // AdvanceIDs moves serf's queues to unused broadcast IDs. Call it after taking broadcasts from them, always on the same result of QueuesOf.
+// Two broadcasts can still get the same ID if each is queued between the filling of a packet and this call.
 func (q Queues) AdvanceIDs() {
 	for _, c := range q.ids {
 		c.advance()

@@ -13,6 +13,7 @@ const (
 
 // preload reads the start of a program and of its interpreter, so that a hung mount blocks this call instead of execve. The Go runtime
 // cannot stop a thread that waits for its child's execve, so the next garbage collection would freeze the whole process.
+// That can still happen if the mount hangs between this read and execve, or if a cache answers the read but not execve.
 //
 // It ignores errors: a program need not be readable, and starting it reports the others.
 func preload(path string) {
