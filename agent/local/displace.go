@@ -30,6 +30,12 @@ func (c *check) isDisplacedBy(next *catalog.CheckDefinition) bool {
 	return !sameService && (c.row.ServiceID != "" || c.source == File)
 }
 
+// keepsIDBeside reports whether a check keeps its ID although isDisplacedBy holds. Package config has separated two checks from files.
+// Of two node checks from the API, the program must be able to deregister the former spelling, because nothing else removes it.
+func (c *check) keepsIDBeside(next *catalog.CheckDefinition, source Source) bool {
+	return c.source == source && (source == File || (c.row.ServiceID == "" && next.ServiceID == ""))
+}
+
 // isLeftover reports whether the next registration of the check's service removes it. Otherwise a check that nobody knows of could
 // keep a healthy instance critical for good.
 func (c *check) isLeftover() bool { return c.displacedFrom != "" || c.cannotRun }
@@ -117,7 +123,7 @@ func (c *check) renamed(id string) *check {
 // makeRoom displaces the checks that have next's ID, if that is necessary. The caller holds the ID locks.
 func (s *registrar) makeRoom(next *catalog.CheckDefinition, source Source) error {
 	s.mu.Lock()
-	all := slices.DeleteFunc(s.table.displacedBy(next), func(old *check) bool { return old.source == File && source == File })
+	all := slices.DeleteFunc(s.table.displacedBy(next), func(old *check) bool { return old.keepsIDBeside(next, source) })
 	s.mu.Unlock()
 	for _, old := range all {
 		if err := s.displace(old, next); err != nil {
@@ -177,20 +183,24 @@ func (r registration) withDistinctChecks() registration {
 // displaceStored renames the persisted checks whose IDs the configuration or another persisted check takes, in files and on disk.
 func (l loader) displaceStored(p *plan, files []*checkFile) error {
 	holders := map[string]*catalog.CheckDefinition{} // by folded ID
+	sources := map[string]Source{}                   // of the holders
+	hold := func(d *catalog.CheckDefinition, source Source) {
+		holders[foldID(d.ID)], sources[foldID(d.ID)] = d, source
+	}
 	for _, f := range files {
-		holders[foldID(f.id())] = f.definition()
+		hold(f.definition(), API)
 	}
 	for _, r := range p.services {
 		for _, d := range r.def.Checks {
-			holders[foldID(d.ID)] = d
+			hold(d, File)
 		}
 	}
 	for _, d := range p.checks {
-		holders[foldID(d.ID)] = d
+		hold(d, File)
 	}
 	for i, f := range files {
 		old, holder := f.check(), holders[foldID(f.id())]
-		if !old.isDisplacedBy(holder) {
+		if !old.isDisplacedBy(holder) || old.keepsIDBeside(holder, sources[foldID(f.id())]) {
 			continue
 		}
 		c := old.renamed(catalog.DisplacedCheckID(f.id(), f.Check.ServiceID, func(id string) bool { return holders[foldID(id)] != nil }))
@@ -202,7 +212,8 @@ func (l loader) displaceStored(p *plan, files []*checkFile) error {
 			return fmt.Errorf("rename check %q: %w", f.id(), err)
 		}
 		l.logDisplacement(c)
-		files[i], holders[foldID(c.def.ID)] = c.file(), c.def
+		files[i] = c.file()
+		hold(c.def, API)
 		l.startup.displaced[c.def.ID] = true
 	}
 	return nil

@@ -3,6 +3,7 @@ package local
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"lictor/catalog"
@@ -129,4 +130,34 @@ func TestRespelledCheckOutlivesALateRemoval(t *testing.T) {
 		a.mem.failWith(nil)
 		a.expect("api", 2*time.Second, false)
 	})
+}
+
+// A program corrects the letter case of a node check's ID: it registers the new spelling, and then removes the former one.
+func TestFormerSpellingOfANodeCheckCanBeRemoved(t *testing.T) {
+	for name, between := range map[string]func(*liveAgent){
+		"at once":         func(*liveAgent) {},
+		"after a restart": func(a *liveAgent) { a.restart(func() {}) },
+	} {
+		for _, ids := range [][2]string{{"Disk", "disk"}, {"disk", "Disk"}} {
+			t.Run(name+"/"+ids[0], func(t *testing.T) {
+				withLiveAgent(t, func(a *liveAgent) {
+					former, current := ids[0], ids[1]
+					for _, id := range ids {
+						a.must(a.RegisterCheck(a.t.Context(), &catalog.CheckDefinition{Name: id, TTL: catalog.Duration(beatTTL)}, ""))
+					}
+					between(a)
+					a.must(a.DeregisterCheck(a.t.Context(), former))
+					if got := sortedKeys(a.Checks()); !slices.Equal(got, []string{current}) {
+						a.t.Errorf("the agent has the checks %v", got)
+					}
+					synctest.Wait()
+					remote, err := a.servers.Registered(a.t.Context(), "")
+					a.must(err)
+					if !slices.ContainsFunc(remote.Checks, func(c *catalog.Check) bool { return c.CheckID == current }) {
+						a.t.Errorf("the catalog has lost the check %q with its former spelling", current)
+					}
+				})
+			})
+		}
+	}
 }
