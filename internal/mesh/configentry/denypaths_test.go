@@ -33,6 +33,8 @@ func TestDenyWithAPatternIsRefusedUnlessStored(t *testing.T) {
 		`"PathExact":"/debug?full=1"`:      `PathExact = "/debug"`,
 		`"PathPrefix":"/app#admin"`:        `PathPrefix = "/app"`,
 		`"PathRegex":"/admin/*"`:           `PathPrefix = "/admin/"`,
+		`"PathRegex":"^/admin/*"`:          `PathPrefix = "/admin/"`,
+		`"PathRegex":"^/api/*/admin/*$"`:   `PathRegex = "/api/[^/]*/admin/.*"`,
 		`"PathRegex":"^/v1.0/admin*$"`:     `PathPrefix = "/v1.0/admin"`,
 		`"PathRegex":"/users/{id}/secret"`: `PathRegex = "/users/[^/]*/secret"`,
 	} {
@@ -67,7 +69,10 @@ func TestDenyWithAPatternIsRefusedUnlessStored(t *testing.T) {
 func TestDenyWithARegularExpressionIsAccepted(t *testing.T) {
 	s := newService(t)
 	s.mustWrite(t, webHTTP)
-	for _, expression := range []string{`/admin`, `/admin/.*`, `/*admin/.*`, `/logs-\\*`, `/users/[0-9]*`, `(/admin/*)`, `/a{2}`, `/admin/?`} {
+	for _, expression := range []string{
+		`/admin`, `/admin/.*`, `/*admin/.*`, `/logs-\\*`, `/users/[0-9]*`, `(/admin/*)`, `/a{2}`, `/admin/?`,
+		`^/metrics/*$`, `/v1.0/metrics/*$`,
+	} {
 		s.mustWrite(t, entryJSON(ServiceIntentions, denyOf(`"PathRegex":"`+expression+`"`)))
 	}
 }
