@@ -81,3 +81,10 @@ func TestPathsCoverEverySuiteAndExist(t *testing.T) {
 		}
 	}
 }
+
+func TestLintRefusesToCheckNothing(t *testing.T) {
+	p := newProject(t)
+	p.write(".ci/lint", readFile(t, ".ci/lint"))
+	p.shell(2, "bash .ci/lint")
+	p.shell(2, "bash .ci/lint --vet")
+}
