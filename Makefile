@@ -59,8 +59,9 @@ test-all: build ## run unit, property and integration tests, also the slow ones
 # The gate runs this after `make test`, which has listed the tests that it skipped in the file SLOW_TESTS: see internal/test/kit/tier.
 ONLY_SLOW = -count=1 -exec $(abspath .ci/slow-tests)
 test-slow: build
-	$(GO_TEST) $(PACKAGES_AT_ONCE) -timeout 30m $(ONLY_SLOW) $(SLOWEST_PACKAGES) ./internal/test/integration/... $$(GO='$(GO)' .ci/slow-packages)
-	$(K8S_TEST) $(ONLY_SLOW) $$(GO='$(GO)' ../../.ci/slow-packages)
+	packages=$$(GO='$(GO)' .ci/slow-packages) && \
+	$(GO_TEST) $(PACKAGES_AT_ONCE) -timeout 30m $(ONLY_SLOW) $(SLOWEST_PACKAGES) ./internal/test/integration/... $$packages
+	packages=$$(cd cmd/lictor-k8s && GO='$(GO)' ../../.ci/slow-packages) && $(K8S_TEST) $(ONLY_SLOW) $$packages
 test-proxy:
 	$(GO_TEST) ./internal/proxy/...
 e2e: $(SUITE:%=e2e-%) ## run the end-to-end suite SUITE=NAME, or list the suites

@@ -3,9 +3,14 @@
 package tiers
 
 import (
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"lictor/internal/test/kit/tier"
 )
 
 const tieredTests = `package a
@@ -53,5 +58,16 @@ func TestGateRunsEachTestOnceExceptLongOnes(t *testing.T) {
 		if got := strings.Join(ran, " "); got != want {
 			t.Errorf("%s\nran  %s\nwant %s", script, got, want)
 		}
+	}
+}
+
+// The gate would otherwise pass without the slow tests of all unit packages.
+func TestSlowTestsFailIfTheirPackagesAreUnknown(t *testing.T) {
+	tier.Slow(t)
+	cmd := exec.Command("make", "-C", root, "-o", "build", "test-slow", "GO=true")
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "SLOW_TESTS=" + filepath.Join(t.TempDir(), "missing")}
+	out, err := cmd.CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "set SLOW_TESTS") {
+		t.Errorf("want a failure that names SLOW_TESTS, got %v\n%s", err, out)
 	}
 }
