@@ -102,16 +102,25 @@ func (s *Service) checkSpare(ctx context.Context, how Stop) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	_, errs := fanout.Call(others, func(x ServerState) (struct{}, error) { return struct{}{}, s.checkReady(ctx, &x) })
+	// A voter that has failed in gossip may still vote. It is asked only if the quorum needs it, because a dead host takes until the
+	// timeout. A leave does not ask it, because the leader learns of a leave through gossip.
+	live := slices.DeleteFunc(slices.Clone(others), hasFailed)
+	askFailed := how == Restart && tolerance(voters, len(live)) < 0
+	_, errs := fanout.Call(others, func(x ServerState) (struct{}, error) {
+		if hasFailed(x) && !askFailed {
+			return struct{}{}, errFailed
+		}
+		return struct{}{}, s.checkReady(ctx, &x)
+	})
 	return judgeTurn(voters, others, errs)
 }
 
+// hasFailed reports whether gossip has declared a server failed, or does not know it.
+func hasFailed(x ServerState) bool { return x.Status == failedStatus || x.Status == noStatus }
+
 // checkReady returns why another voter is not ready, or nil.
 func (s *Service) checkReady(ctx context.Context, x *ServerState) error {
-	switch x.Status {
-	case failedStatus, noStatus:
-		return errFailed
-	case leavingStatus, leftStatus:
+	if x.Status == leavingStatus || x.Status == leftStatus {
 		return errLeaving
 	}
 	err := s.CallServer(ctx, rpc.Target{ID: x.ID, Address: x.Address}, ReadyMethod.Name, new(struct{}), new(struct{}))

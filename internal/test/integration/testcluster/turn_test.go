@@ -282,6 +282,25 @@ func TestTurnAmongFiveVotersWaitsOnlyForLiveOnes(t *testing.T) {
 	})
 }
 
+// After a mistake in a gossip key or port, servers consider each other failed, but Raft works. A restart is the repair.
+func TestTurnAsksVotersThatFailedOnlyInGossip(t *testing.T) {
+	t.Parallel()
+	Run(t, 3, 0, turnTiming, func(c *Cluster) {
+		servers := c.readyVoters()
+		other, isolated := servers[1], servers[2]
+		c.blockGossip(isolated)
+		c.Sleep(time.Minute)
+		isolated.requireNoTurn("leave", other) // the leader would not learn of it
+		other.requireTurn("restart")
+		isolated.requireNoTurn("restart", other)
+		other.Start()
+		c.readyVoters()
+		isolated.requireTurn("restart")
+		c.Heal()
+		isolated.Start()
+	})
+}
+
 func TestTurnRequestEndsWithItsClient(t *testing.T) {
 	t.Parallel()
 	Run(t, 3, 0, turnTiming, func(c *Cluster) {
