@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"errors"
 	"net/url"
 	"slices"
 	"strings"
@@ -42,11 +41,11 @@ func (k *Cluster) keys() ([]string, error) {
 	return names, err
 }
 
-// ifKeys leaves a note to the operator if the datacenter has at least n keys, or too many to read.
+// ifKeys leaves a note to the operator if the datacenter has at least n keys, or if they cannot be listed.
 func ifKeys(n int) predicate {
 	return func(k *Cluster) ([]string, error) {
 		names, err := k.keys()
-		return ifUsed(len(names) >= n || errors.Is(err, errTooLarge), err)
+		return ifUsed(len(names) >= n || err != nil, nil)
 	}
 }
 
