@@ -30,7 +30,7 @@ func prefixPatternsNote() Note {
 
 func httpsPortsNote() Note {
 	return Note{ID: "https-ports", Area: programs, When: Before, Risk: Refusal,
-		Text: "If the CLI or `lictor-k8s` uses plain HTTP on port 443, or on 8443 or 8501 while it has a TLS setting such as `CONSUL_CACERT`, " +
+		Text: "If the CLI or `lictor-k8s` uses plain HTTP on port 443, or on 8443 or 8501 while it has a TLS setting such as `CONSUL_CACERT` or the CA of an enrolled host, " +
 			"put `http://` before the address. Do the same for a plaintext `-grpc-addr` on port 443, or on 8503 with a CA."}
 }
 
