@@ -10,7 +10,7 @@ import (
 )
 
 func TestApplyKeepsALinkedPolicy(t *testing.T) {
-	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a := newRealAgent(t, serverWithACLs)
 	const accessor, secret = "11111111-aaaa-bbbb-cccc-000000000001", "11111111-aaaa-bbbb-cccc-000000000002"
 	a.expect(0, "", "apply -prune=shop", newFolder(t, map[string]string{"policies/orders.hcl": "", "policies/web.hcl": "", "kv/port": "80"}))
 	a.expect(0, "", "acl token create -policy-name=orders -accessor="+accessor+" -secret="+secret)
@@ -32,7 +32,7 @@ func TestApplyKeepsALinkedPolicy(t *testing.T) {
 }
 
 func TestApplyRespectsOtherInventories(t *testing.T) {
-	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a := newRealAgent(t, serverWithACLs)
 	a.expect(0, "", "apply -prune=production", newFolder(t, shopFiles("production")))
 	for name, content := range shopFiles("staging") {
 		a.expect(1, "would change objects of the inventory lictor/apply/production", "apply -prune=staging", newFolder(t, map[string]string{name: content}))
@@ -57,7 +57,7 @@ func TestApplyRespectsOtherInventories(t *testing.T) {
 }
 
 func TestApplyKeepsTheKeysOfAMissingSubmodule(t *testing.T) {
-	a := newRealAgent(t, oneServer).waitForLeader()
+	a := newRealAgent(t, oneServer)
 	dir := newFolder(t, map[string]string{".gitmodules": "", "kv/shop/port": "80", "kv/shop/db/host": "db1"})
 	a.expect(0, "", "apply -prune=shop", dir)
 	if err := os.Remove(filepath.Join(dir, "kv/shop/db/host")); err != nil {
@@ -91,7 +91,7 @@ func expectMarks(t *testing.T, a *realAgent, files map[string]string, want ...st
 }
 
 func TestApplyMarksEditsByHand(t *testing.T) {
-	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a := newRealAgent(t, serverWithACLs)
 	apply := func(files map[string]string) { a.expect(0, "", "apply -prune=shop", newFolder(t, files)) }
 	apply(shopFiles("1"))
 	apply(shopFiles("2"))
@@ -122,7 +122,7 @@ func TestApplyMarksEditsByHand(t *testing.T) {
 }
 
 func TestApplyOnlyWarnsIfItCannotRecordItsTime(t *testing.T) {
-	a := newRealAgent(t, oneServer).waitForLeader()
+	a := newRealAgent(t, oneServer)
 	a.expect(0, "", `kv put lictor/apply/shop {"Version":1,"Keys":["port"]}`)
 	a.expect(0, "", "kv put port 80")
 	files := map[string]string{"kv/port": "81"}
@@ -135,7 +135,7 @@ func TestApplyOnlyWarnsIfItCannotRecordItsTime(t *testing.T) {
 }
 
 func TestFullInventoryIsSplitAsItsRefusalSays(t *testing.T) {
-	a := newRealAgent(t, oneServer+" limits { kv_max_value_size = 1000 }").waitForLeader()
+	a := newRealAgent(t, oneServer+" limits { kv_max_value_size = 1000 }")
 	folder := func(teams ...string) string {
 		files := map[string]string{}
 		for _, team := range teams {

@@ -71,7 +71,7 @@ func shopFiles(value string) map[string]string {
 }
 
 func TestApplyKeepsWhatFilesCannotHold(t *testing.T) {
-	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a := newRealAgent(t, serverWithACLs)
 	a.expect(0, "", "acl policy create -name=SHOP -description=ours -valid-datacenter=dc1")
 	a.expect(0, "", "kv put -flags=42 shop/port old-secret")
 	dir := newFolder(t, shopFiles("new"))
@@ -88,7 +88,7 @@ func TestApplyKeepsWhatFilesCannotHold(t *testing.T) {
 }
 
 func TestApplyMovesKeysIntoAValuesFile(t *testing.T) {
-	a := newRealAgent(t, oneServer).waitForLeader()
+	a := newRealAgent(t, oneServer)
 	a.expect(0, "Applied 1 of 1", "apply -prune=shop", newFolder(t, map[string]string{"kv/shop/timeout": "9s\n"}))
 	values := func(text string) string { return newFolder(t, map[string]string{"values/shop.yaml": text}) }
 	a.expect(0, "3 to create, 0 to update, 0 to delete", "apply -prune=shop", values("timeout: 9s\nhosts: [db1, db2]\nproxy:\n"))
@@ -98,7 +98,7 @@ func TestApplyMovesKeysIntoAValuesFile(t *testing.T) {
 }
 
 func TestApplyNamesTheIntentionIDsThatItRemoves(t *testing.T) {
-	a := newRealAgent(t, oneServer).waitForLeader()
+	a := newRealAgent(t, oneServer)
 	a.expect(0, "", "intention create -meta=owner=shop web db")
 	dir := t.TempDir()
 	a.expect(0, "", "export", dir)
@@ -118,7 +118,7 @@ func TestApplyNamesTheIntentionIDsThatItRemoves(t *testing.T) {
 }
 
 func TestApplyStopsAtAWriteAfterItsPlan(t *testing.T) {
-	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a := newRealAgent(t, serverWithACLs)
 	theirs := filepath.Join(newFolder(t, shopFiles("theirs")), "config/web.hcl")
 	for _, c := range []struct{ meanwhile, failure, read, kept string }{
 		{"kv put shop/port theirs", `key "shop/port"`, "kv get -recurse shop/", "shop/color:old\nshop/port:theirs\n"},
@@ -141,7 +141,7 @@ func TestApplyStopsAtAWriteAfterItsPlan(t *testing.T) {
 
 // The write of the gateway unbinds the route, which changes the route's status and index.
 func TestApplyMovesAGatewayWithItsRoute(t *testing.T) {
-	a := newRealAgent(t, oneServer).waitForLeader()
+	a := newRealAgent(t, oneServer)
 	folder := func(host string) string {
 		return newFolder(t, map[string]string{
 			"config/web.hcl": `Kind = "service-defaults" Name = "web" Protocol = "http"`,
@@ -165,7 +165,7 @@ func TestApplyMovesAGatewayWithItsRoute(t *testing.T) {
 }
 
 func TestApplyPrunesCautiously(t *testing.T) {
-	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a := newRealAgent(t, serverWithACLs)
 	files := shopFiles("1")
 	a.expect(0, "Applied 4 of 4", "apply -prune=shop", newFolder(t, files))
 	a.expect(1, "Invalid -prune name", "apply -prune=", newFolder(t, files))
@@ -183,7 +183,7 @@ func TestApplyPrunesCautiously(t *testing.T) {
 }
 
 func TestApplyDoesNotPruneWhatItFailedToTakeOver(t *testing.T) {
-	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a := newRealAgent(t, serverWithACLs)
 	const secret = "11111111-aaaa-bbbb-cccc-000000000001"
 	a.expect(0, "", "acl policy create -name=team", `-rules=acl = "read" service_prefix "" { policy = "read" } key_prefix "" { policy = "read" }
 		key_prefix "lictor/apply/" { policy = "write" }`)
@@ -202,7 +202,7 @@ func TestApplyDoesNotPruneWhatItFailedToTakeOver(t *testing.T) {
 }
 
 func TestApplyAndExportWithALimitedToken(t *testing.T) {
-	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a := newRealAgent(t, serverWithACLs)
 	const secret = "11111111-aaaa-bbbb-cccc-000000000001"
 	a.expect(0, "", "acl policy create -name=team", `-rules=key_prefix "team/" { policy = "write" } service "team" { policy = "write" }`)
 	a.expect(0, "", "acl token create -policy-name=team -secret="+secret)
@@ -225,7 +225,7 @@ func TestApplyAndExportWithALimitedToken(t *testing.T) {
 }
 
 func TestExportTakesOnlyItsPrefixes(t *testing.T) {
-	a := newRealAgent(t, serverWithACLs).waitForLeader()
+	a := newRealAgent(t, serverWithACLs)
 	a.expect(0, "", "apply", newFolder(t, shopFiles("1")))
 	a.expect(0, "", "kv put vault/core/keyring sealed")
 	a.expect(0, "", "kv put -flags=1 service/db/leader db1")
@@ -235,7 +235,7 @@ func TestExportTakesOnlyItsPrefixes(t *testing.T) {
 }
 
 func TestImportStopsAtTheFirstKeyThatFails(t *testing.T) {
-	a := newRealAgent(t, oneServer).waitForLeader()
+	a := newRealAgent(t, oneServer)
 	var entries []string
 	var imported strings.Builder
 	for i := range 200 {

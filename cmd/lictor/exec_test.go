@@ -12,7 +12,7 @@ import (
 const oneServer = `node_name = "s1" server = true bootstrap = true `
 
 func TestExec(t *testing.T) {
-	s := newRealAgent(t, oneServer+`disable_remote_exec = false service { name = "web" tags = ["blue"] }`).waitForLeader()
+	s := newRealAgent(t, oneServer+`disable_remote_exec = false service { name = "web" tags = ["blue"] }`)
 	c := newRealAgent(t, fmt.Sprintf(`node_name = "c1" disable_remote_exec = false retry_join = [%q]`, s.lan))
 	newRealAgent(t, fmt.Sprintf(`node_name = "unwilling" retry_join = [%q]`, s.lan))
 	// A session needs the serfHealth check. Anti-entropy can register a node before the leader adds that check.

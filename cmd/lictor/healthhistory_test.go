@@ -12,7 +12,7 @@ import (
 )
 
 func TestHealthHistoryCommand(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true`)
 	for _, step := range []struct {
 		args string
 		code int

@@ -164,7 +164,7 @@ func (a *realAgent) putJSON(token, path, body string) {
 }
 
 func TestHintNamesThePeerOfAnIntentionSource(t *testing.T) {
-	a := newRealAgent(t, oneServer).waitForLeader()
+	a := newRealAgent(t, oneServer)
 	a.putJSON("", "/v1/config", `{"Kind":"service-intentions","Name":"db","Sources":[{"Name":"api","Action":"allow"}]}`)
 	if got := a.hints("intention list"); got != "" {
 		t.Errorf("without a peer: %q", got)
@@ -186,7 +186,7 @@ func TestHintNamesThePeerOfAnIntentionSource(t *testing.T) {
 }
 
 func TestHintForLoopbackInstances(t *testing.T) {
-	a := newRealAgent(t, oneServer).waitForLeader()
+	a := newRealAgent(t, oneServer)
 	register := func(node, service string) {
 		a.putJSON("", "/v1/catalog/register", fmt.Sprintf(`{"Node":%q,"Address":%[1]q,"Service":{"Port":80,%s}}`, node, service))
 	}

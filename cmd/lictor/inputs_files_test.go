@@ -29,7 +29,7 @@ func TestFilesWithUTF8ByteOrderMark(t *testing.T) {
 }
 
 func TestWatchPassingOnlyTakesASeparateValue(t *testing.T) {
-	a := newRealAgent(t, oneServer+`service { name = "web" check { ttl = "1h" } }`).waitForLeader()
+	a := newRealAgent(t, oneServer+`service { name = "web" check { ttl = "1h" } }`)
 	a.expectOutput(0, "watch -type service -service web -passingonly false", `"critical"`)
 	if code, out, _ := a.lictor(strings.Fields("watch -type service -service web -passingonly true")...); code != 0 || strings.TrimSpace(out) != "[]" {
 		t.Errorf("exit code %d, output %q; want no instances", code, out)

@@ -12,7 +12,7 @@ import (
 )
 
 func TestDoubledSlashes(t *testing.T) {
-	a := newRealAgent(t, oneServer).waitForLeader()
+	a := newRealAgent(t, oneServer)
 	step := func(line, want string) {
 		t.Helper()
 		a.expectOutput(0, line)
@@ -47,7 +47,7 @@ func saveUTF16(t *testing.T, name, text string) string {
 }
 
 func TestWindowsFiles(t *testing.T) {
-	a := newRealAgent(t, oneServer).waitForLeader()
+	a := newRealAgent(t, oneServer)
 	t.Chdir(t.TempDir())
 	for _, row := range []struct{ command, file, text, want string }{
 		{"services register ", "s.json", `{"service": {"name": "web", "id": "web-1"}}`, "Registered service: web"},

@@ -6,7 +6,7 @@ import (
 )
 
 func TestKVSearchListAndDiff(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true`)
 	for _, step := range []struct {
 		args string
 		code int

@@ -33,7 +33,7 @@ func (f answerAfter) Read(b []byte) (int, error) {
 }
 
 func TestKVRollbackIsExactOrSaysSo(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true`)
 	a.expect(0, "Success", "kv history-config enable app/")
 	a.expect(0, "Success", "kv put app/config good")
 	a.expect(0, "Success", "kv put -ttl=1h app/temporary good")
@@ -70,7 +70,7 @@ func TestKVRollbackIsExactOrSaysSo(t *testing.T) {
 }
 
 func TestKVImportMergesNoKeys(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true`)
 	// Consul and Lictor 0.12.0 export the keys app/\xfe and app/\xff under one name.
 	const exported = `[{"key": "app/\ufffd", "value": "MQ=="}, {"key": "app/\ufffd", "value": "Mg=="},
 		{"key": "app/\ufffd-valid", "value": "dmFsdWU="}, {"key": "app/plain", "value": "dmFsdWU="}]`
@@ -82,7 +82,7 @@ func TestKVImportMergesNoKeys(t *testing.T) {
 
 func TestKVDiffDoesNotTakeHiddenKeysForMissing(t *testing.T) {
 	a := newRealAgent(t, `server = true bootstrap = true
-		acl { enabled = true default_policy = "deny" tokens { initial_management = "root" agent = "root" default = "root" } }`).waitForLeader()
+		acl { enabled = true default_policy = "deny" tokens { initial_management = "root" agent = "root" default = "root" } }`)
 	const secret = "11111111-aaaa-bbbb-cccc-000000000001"
 	a.expect(0, "", "acl policy create -name=a", `-rules=key_prefix "" { policy = "read" } key "b/key" { policy = "deny" }`)
 	a.expect(0, "", "acl token create -policy-name=a -secret="+secret)
@@ -93,7 +93,7 @@ func TestKVDiffDoesNotTakeHiddenKeysForMissing(t *testing.T) {
 }
 
 func TestKVRollbackOfAPrefix(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true`)
 	run := a.expect
 	run(0, "Success", "kv put app/early 0")
 	early := regexp.MustCompile(`ModifyIndex +(\d+)`).FindStringSubmatch(run(0, "", "kv get -detailed app/early"))[1]
@@ -142,7 +142,7 @@ func TestKVRollbackOfAPrefix(t *testing.T) {
 }
 
 func TestKVRollbackOfOneKeyFromASnapshot(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true`)
 	snapshot := filepath.Join(t.TempDir(), "good.snap")
 	for _, line := range []string{
 		"kv put -flags=3 app/db good", "kv put app/db-old good", "kv put app/db/host good", "kv put -ttl=1h live good", "snapshot save " + snapshot,
@@ -188,7 +188,7 @@ func TestKVRollbackWarnsOfUnrecordedTTLs(t *testing.T) {
 		}
 	}
 
-	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true`)
 	a.expect(0, "Success", "kv history-config enable app/")
 	a.expect(0, "Success", "kv put app/new 1")
 	a.expect(0, "Success", "kv delete app/new")

@@ -181,7 +181,7 @@ func TestMigrateCheckTrialImport(t *testing.T) {
 
 func TestMigrateVerifyRichSnapshots(t *testing.T) {
 	for _, version := range []string{"1.7", "1.21"} {
-		a, file := newRealAgent(t, `server = true bootstrap = true`).waitForLeader(), richConsulSnapshot(version)
+		a, file := newRealAgent(t, `server = true bootstrap = true`), richConsulSnapshot(version)
 		code, out, _ := a.lictor("migrate", "verify", "-format=json", "-snapshot="+file)
 		_, decoded, _ := invoke("snapshot", "decode", file)
 		secrets := regexp.MustCompile(`"SecretID":"([0-9a-f-]{36})"`).FindAllStringSubmatch(decoded, -1)

@@ -59,7 +59,7 @@ func screenText(raw string) string {
 }
 
 func TestProgressOfLongCommands(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true`)
 	env := map[string]string{"CONSUL_HTTP_ADDR": a.HTTPAddrs()[0].String()}
 	t.Chdir(t.TempDir())
 	for _, c := range []struct{ line, until, progress, screen string }{

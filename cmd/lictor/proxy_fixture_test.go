@@ -31,7 +31,6 @@ func newTestMesh(t *testing.T, hcl string) *testMesh {
 	var err error
 	m.api, err = apiclient.New(apiclient.Config{Address: m.HTTPAddrs()[0].String(), Token: "root"})
 	m.must(err)
-	m.waitForLeader()
 	eventually(t, "the CA is ready", func() bool { return m.api.Get(t.Context(), "/v1/agent/connect/ca/leaf/web", nil, nil) == nil })
 	return m
 }

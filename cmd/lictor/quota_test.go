@@ -6,7 +6,7 @@ import (
 )
 
 func TestQuotaSetCatchesMistakes(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true acl { enabled = true tokens { initial_management = "root" } }`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true acl { enabled = true tokens { initial_management = "root" } }`)
 	const id = "6a1253d2-1785-24fd-91c2-f8e78c745511"
 	for _, step := range []struct {
 		command, args string
@@ -43,7 +43,7 @@ func TestQuotaSetCatchesMistakes(t *testing.T) {
 }
 
 func TestTroubleshootWorksAboveTheQuota(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true cluster_registration { enabled = true }`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true cluster_registration { enabled = true }`)
 	a.expect(0, "", "quota set -accessor-id=* -max-read-rate=0.0001 default")
 	a.lictor("kv", "get", "a")
 	a.expect(0, "is the leader", "troubleshoot leader")

@@ -62,10 +62,3 @@ func (a *realAgent) lictor(args ...string) (code int, out, errOut string) {
 	code = run(a.t.Context(), c, args)
 	return code, stdout.String(), stderr.String()
 }
-
-// waitForLeader waits until the agent, a sole server, reports a leader. By then it has initialized the cluster and registered itself.
-func (a *realAgent) waitForLeader() *realAgent {
-	a.t.Helper()
-	ready.Wait(a.t, a.Handler())
-	return a
-}

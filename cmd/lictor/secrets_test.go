@@ -109,7 +109,7 @@ func newSecretAgent(t *testing.T, logDir string) *secretAgent {
 	hcl := secretConfig + fmt.Sprintf(`
 		log_file = %q config_entries { bootstrap = [{ kind = "inline-certificate" name = "bootstrapped" certificate = %q private_key = %q }] }`,
 		filepath.Join(logDir, "agent.log"), pair.Cert, pair.Key)
-	a := &secretAgent{realAgent: newRealAgent(t, hcl).waitForLeader()}
+	a := &secretAgent{realAgent: newRealAgent(t, hcl)}
 	a.write("PUT /v1/config", fmt.Sprintf(`{"Kind": "inline-certificate", "Name": "shop", "Certificate": %q, "PrivateKey": %q}`, pair.Cert, pair.Key))
 	a.write("PUT /v1/acl/auth-method", fmt.Sprintf(`{"Name": "shop", "Type": "kubernetes",
 		"Config": {"Host": "https://127.0.0.1:1", "CACert": %q, "ServiceAccountJWT": "e30.e30.MARKED-jwt"}}`, pair.Cert))

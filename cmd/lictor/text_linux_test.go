@@ -8,7 +8,7 @@ import (
 
 func TestNamesStayTextInTablesAndLists(t *testing.T) {
 	const name = "cart\r\x1b[2K\nforged"
-	a := newRealAgent(t, oneServer+`acl { enabled = true default_policy = "allow" tokens { initial_management = "root" } }`).waitForLeader()
+	a := newRealAgent(t, oneServer+`acl { enabled = true default_policy = "allow" tokens { initial_management = "root" } }`)
 	put := func(path string, body map[string]any) {
 		text, err := json.Marshal(body)
 		if err != nil {

@@ -24,7 +24,7 @@ func TestExportAndImport(t *testing.T) {
 	{"key":"dir//x","flags":0,"value":""},
 	{"key":"ü/<&>é\"\\","flags":1,"value":"w7w="}
 ]`
-	from := newRealAgent(t, oneServer).waitForLeader()
+	from := newRealAgent(t, oneServer)
 	file := filepath.Join(t.TempDir(), "odd.json")
 	if err := os.WriteFile(file, []byte(odd), 0o600); err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func TestExportAndImport(t *testing.T) {
 	if err := os.WriteFile(file, []byte(first), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	to := newRealAgent(t, oneServer).waitForLeader()
+	to := newRealAgent(t, oneServer)
 	to.expectOutput(0, "kv import @"+file)
 	if _, second, _ := to.lictor("kv", "export"); second != first {
 		t.Errorf("%s\nhas become\n%s", first, second)
@@ -60,7 +60,7 @@ func TestExportAndImport(t *testing.T) {
 }
 
 func TestExportsLeaveOutNamesThatAreNotUTF8(t *testing.T) {
-	a := newRealAgent(t, `server = true bootstrap = true`).waitForLeader()
+	a := newRealAgent(t, `server = true bootstrap = true`)
 	for key, value := range map[string]string{"app/plain": "1", "app/\xfe": "2", "app/\uFFFD": "3", "app/caf\xe9": "4", "valid/\uFFFD": "5"} {
 		a.expect(0, "Success", "kv put", key, value)
 	}

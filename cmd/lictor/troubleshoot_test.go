@@ -60,7 +60,7 @@ func TestTroubleshootServicesAndChecks(t *testing.T) {
 		{ name = "shut", address = "127.0.0.9", check = { id = "shut-tcp", tcp = "127.0.0.1:%d", interval = "1s" } },
 		{ name = "silent", check = { id = "silent-ttl", ttl = "10ms" } },
 		{ name = "fresh", check = { id = "fresh-ttl", ttl = "1h" } },
-		{ name = "under_score" }]`, freePorts(t, 1)...)).waitForLeader()
+		{ name = "under_score" }]`, freePorts(t, 1)...))
 
 	s.expectOutput(0, "troubleshoot service web", "ok     1 of 1 instances of web are healthy", "resolves web.service.consul to 127.0.0.1")
 	s.expectOutput(1, "troubleshoot service wep", `no service "wep" is registered`, "Did you mean: web?")
@@ -116,8 +116,8 @@ func TestTroubleshootServiceNamesTheCauseOfAMissingRecord(t *testing.T) {
 
 // A diagnosis of a remote datacenter must not use the agent's local state.
 func TestTroubleshootAnotherDatacenter(t *testing.T) {
-	near := newRealAgent(t, oneServer+` services = [{ name = "near", check = { id = "same", ttl = "1h" } }]`).waitForLeader()
-	far := newRealAgent(t, strings.Replace(oneServer, "s1", "far", 1)+` datacenter = "dc2" services = [{ name = "web" }, { name = "same", check = { id = "same", ttl = "1h", status = "passing" } }]`).waitForLeader()
+	near := newRealAgent(t, oneServer+` services = [{ name = "near", check = { id = "same", ttl = "1h" } }]`)
+	far := newRealAgent(t, strings.Replace(oneServer, "s1", "far", 1)+` datacenter = "dc2" services = [{ name = "web" }, { name = "same", check = { id = "same", ttl = "1h", status = "passing" } }]`)
 	near.expectOutput(0, "join -wan "+far.wan)
 
 	near.expectOutput(0, "troubleshoot service -datacenter=dc2 web", "ok     1 of 1 instances of web are healthy", "resolves web.service.dc2.consul to 127.0.0.1")

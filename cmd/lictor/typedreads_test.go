@@ -152,7 +152,7 @@ var absentFields = []string{
 // TestTypedReadsMatchTheServer fails if a type of apiclient has a field that the server does not send, as after a rename.
 func TestTypedReadsMatchTheServer(t *testing.T) {
 	a := newRealAgent(t, `server = true bootstrap = true node_name = "node1" connect { enabled = true }
-		acl { enabled = true tokens { initial_management = "root" } }`).waitForLeader()
+		acl { enabled = true tokens { initial_management = "root" } }`)
 	cl := clientOf(t, a.HTTPAddrs()[0].String(), "root")
 	upstream := catalog.Upstream{DestinationName: "db", LocalBindPort: 9000, Config: map[string]any{"protocol": "http"},
 		MeshGateway: catalog.MeshGateway{Mode: "local"}}
