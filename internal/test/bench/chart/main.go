@@ -13,7 +13,7 @@ import (
 )
 
 // The products in the order of the tables' columns.
-var products = []struct{ name, color string }{{"Lictor 0.12.0", "#0b6bcb"}, {"Consul 1.16.4", "#8a8f98"}}
+var products = []struct{ name, color string }{{"Lictor 0.13.0", "#0b6bcb"}, {"Consul 1.16.4", "#8a8f98"}}
 
 const labelWidth, barWidth, barHeight = 330, 360, 14
 

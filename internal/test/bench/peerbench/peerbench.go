@@ -1,3 +1,3 @@
 // Package peerbench measures how a change in one cluster reaches an Envoy in its peer. Run it on Linux with
-// `make bench SUITE=peering`; docs/internals/benchmarks.md describes the method.
+// `make bench SUITE=peering`; internal/test/bench/README.md describes the method.
 package peerbench
