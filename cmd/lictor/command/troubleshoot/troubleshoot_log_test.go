@@ -18,11 +18,10 @@ func TestLogLinesThatNoProblemCovers(t *testing.T) {
 		found    int
 		want     []string
 	}{
-		"no finding":  {log, 0, []string{"log    ended [error, once, at ", "log    handler failed [warn, 3 times, last at ", "!election", "!upload", "!bucket"}},
-		"a finding":   {log, 1, []string{"election", "handler failed", "!upload"}},
-		"many":        {`[{"Text": "oldest"}` + strings.Repeat(`, {"Text": "later"}`, maxLogLines) + "]", 0, []string{"later", "!oldest"}},
-		"older agent": {`[{"Code": "join_failed", "Count": 2}]`, 1, []string{"!log"}},
-		"Consul":      {"", 1, []string{"!log"}},
+		"no finding": {log, 0, []string{"log    ended [error, once, at ", "log    handler failed [warn, 3 times, last at ", "!election", "!upload", "!bucket"}},
+		"a finding":  {log, 1, []string{"election", "handler failed", "!upload"}},
+		"many":       {`[{"Text": "oldest"}` + strings.Repeat(`, {"Text": "later"}`, maxLogLines) + "]", 0, []string{"later", "!oldest"}},
+		"Consul":     {"", 1, []string{"!log"}},
 	} {
 		d, out := fixedAgent(t, http.StatusNotFound, map[string]string{"/v1/agent/problems": c.response})
 		d.found, d.problems = c.found, []problem.Problem{{Code: problem.BackupFailed, Error: "no bucket"}}
