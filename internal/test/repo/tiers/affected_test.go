@@ -23,6 +23,7 @@ fuzz:
 	.ci/fuzz 10s
 `)
 	p.write("module/go.mod", "module other")
+	p.write("module/code.go", "package other")
 	p.commit()
 	for _, c := range []struct{ file, text, want string }{
 		{"a/a_test.go", "package a", "named filtered lint"},
