@@ -13,7 +13,7 @@ import (
 // An agentWrite is a request to a route below /v1/agent that changes something.
 type agentWrite struct {
 	path, body string
-	// exempt requests need no token at a client agent that omits ACL settings. Guarantee 19 lists them.
+	// exempt requests need no token at a client agent that omits ACL settings. docs/operations/security.md lists them.
 	exempt bool
 }
 
