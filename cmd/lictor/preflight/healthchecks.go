@@ -1,10 +1,7 @@
 package preflight
 
 import (
-	"cmp"
-	"maps"
 	"net/url"
-	"slices"
 
 	"lictor/catalog"
 )
@@ -22,27 +19,25 @@ type sidecarHealth struct {
 
 // sidecarsWithoutAlias returns the proxies that have the ID of a sidecar_service, and no alias check.
 func (k *Cluster) sidecarsWithoutAlias() (all []sidecarHealth, err error) {
-	query := url.Values{"filter": {`ServiceKind != ""`}} // as in proxies, whose reads are then not repeated
-	services, listErr := Get[map[string][]string](k, "/v1/catalog/services", query)
-	instances, readErr := getEach[[]struct {
+	proxies, readErr := readProxies[struct {
 		instanceKey
 		ServiceProxy struct{ DestinationServiceID string }
-	}](k, "/v1/catalog/service/", slices.Sorted(maps.Keys(services)), query)
-	if len(instances) == 0 {
-		return nil, cmp.Or(listErr, readErr)
+	}](k)
+	if len(proxies) == 0 {
+		return nil, readErr
 	}
 	aliased, critical, err := k.aliasedAndCritical()
 	if err != nil { // a hidden alias would look like none
 		return nil, err
 	}
-	for _, p := range slices.Concat(instances...) {
+	for _, p := range proxies {
 		service := instanceKey{p.Node, p.ServiceProxy.DestinationServiceID}
 		if p.ServiceID == service.ServiceID+"-sidecar-proxy" && !aliased[p.instanceKey] {
 			passes := !critical[p.instanceKey] && !critical[instanceKey{Node: p.Node}]
 			all = append(all, sidecarHealth{p.Node + "/" + p.ServiceID, passes && critical[service]})
 		}
 	}
-	return all, cmp.Or(listErr, readErr)
+	return all, readErr
 }
 
 // aliasedAndCritical returns the instances and nodes that have an alias check, and those that have a critical check.

@@ -2,13 +2,16 @@ package preflight
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
 	"lictor/catalog"
+	"lictor/internal/apiclient"
 	"lictor/internal/filter"
 	"lictor/internal/mesh/configentry"
 )
@@ -21,11 +24,18 @@ type proxy struct {
 	ServiceProxy                   catalog.Proxy
 }
 
-// proxies returns all proxies, ordered by name. Consul before 1.13 ignores the filter of the list, so all its services are read.
-func (k *Cluster) proxies() ([]proxy, error) {
+// proxies returns all proxies, ordered by name.
+func (k *Cluster) proxies() ([]proxy, error) { return readProxies[proxy](k) }
+
+// readProxies decodes each proxy's catalog entry as a T. Older Consul servers cannot filter the list of services, so all services
+// are read then: a Consul agent ignores that filter, and a Lictor agent refuses it.
+func readProxies[T any](k *Cluster) ([]T, error) {
 	query := url.Values{"filter": {`ServiceKind != ""`}}
 	services, listErr := Get[map[string][]string](k, "/v1/catalog/services", query)
-	instances, err := getEach[[]proxy](k, "/v1/catalog/service/", slices.Sorted(maps.Keys(services)), query)
+	if status, ok := errors.AsType[*apiclient.Status](listErr); ok && status.Code == http.StatusNotImplemented {
+		services, listErr = Get[map[string][]string](k, "/v1/catalog/services", nil)
+	}
+	instances, err := getEach[[]T](k, "/v1/catalog/service/", slices.Sorted(maps.Keys(services)), query)
 	return slices.Concat(instances...), cmp.Or(listErr, err)
 }
 
