@@ -62,12 +62,8 @@ func healthNotes() []Note {
 		{ID: "disabled-scripts", Area: health, When: Before, Risk: Outage, applies: inFiles(storesDisabledScripts),
 			Text: "If a script check was registered through the API and the files lack `enable_script_checks`, start Lictor with `-enable-script-checks`, " +
 				"or the check turns critical. You can instead define it in a file under the same ID, or delete its file from `checks` in the data directory."},
-		{ID: "sidecar-alias", Area: health, When: Before, Risk: Outage, applies: sidecarsHideCriticalServices,
-			Text: "If a `sidecar_service` has checks of its own, it now also leaves the mesh while its service is critical. " +
-				"Repair or remove a service check that fails although the mesh reaches the service."},
-		{ID: "stored-sidecars", Area: health, When: After, Risk: WrongResult, applies: sidecarsLackAlias,
-			Text: "If a program has registered a `sidecar_service` with checks of its own, register that service again. " +
-				"Until then, the sidecar has no alias check, and stays in the mesh when its service fails."},
+		sidecarAliasNote(),
+		storedSidecarsNote(),
 		{ID: "shared-ttl-id", Area: health, When: Before, Risk: Outage, applies: ifTTLChecks,
 			Text: "If several instances on an agent register one TTL check ID, give each its own, because all of them now fail when the heartbeats to that ID end."},
 		{ID: "checks-beside-services", Area: health, When: Before, Risk: Outage, applies: ifServices,
@@ -131,16 +127,9 @@ func programNotes() []Note {
 			Text: "If a program relies on `?stale=false` or another false parameter to turn that option on, remove the value."},
 		{ID: "missing-keys", Area: programs, When: Before, Risk: WrongResult,
 			Text: "If a `?filter` must also return rows that lack the key to which it applies `matches`, add `or \"KEY\" not in MAP`."},
-		{ID: "filter-applies", Area: programs, When: Before, Risk: WrongResult,
-			Text: "If a program sends one `?filter` with all its requests, send it only where it is meant. " +
-				"It now also applies to lists such as tokens, sessions and `?recurse`, which fail if they lack its selectors. " +
-				"With `?keys` or on a recursive delete, it is refused."},
-		{ID: "catalog-datacenter", Area: programs, When: Before, Risk: WrongResult,
-			Text: "If a program sends another datacenter's `?dc` to `/v1/catalog/register` or `deregister` and relies on a local write, " +
-				"remove the parameter. The write now goes to that datacenter, unless the body names one."},
-		{ID: "modify-index", Area: programs, When: Before, Risk: Refusal,
-			Text: "If a script passes `-modify-index` without `-cas` to `kv put` or `config write`, or an empty `?cas=` for a config entry, " +
-				"remove that unless the write must depend on the index. It is no longer ignored."},
+		filterAppliesNote(),
+		catalogDatacenterNote(),
+		modifyIndexNote(),
 		{ID: "utf-8", Area: programs, When: Before, Risk: Refusal,
 			Text: "If transactions, config entries, intentions, auth methods, policies or files for `kv import` are in a legacy encoding, " +
 				"they are now refused. Convert them to UTF-8."},
