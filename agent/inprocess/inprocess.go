@@ -3,8 +3,6 @@ package inprocess
 
 import (
 	"bytes"
-	"errors"
-	"io"
 	"net/http"
 )
 
@@ -28,18 +26,6 @@ func (c Client) Serve(r *http.Request) *Response {
 	c.Handler.ServeHTTP(got, r)
 	got.WriteHeader(http.StatusOK)
 	return got
-}
-
-// RoundTrip implements http.RoundTripper.
-func (c Client) RoundTrip(r *http.Request) (*http.Response, error) {
-	if r.Body != nil {
-		defer r.Body.Close()
-	}
-	got := c.Serve(r.Clone(r.Context()))
-	if got.Truncated {
-		return nil, errors.New("response exceeds the size limit")
-	}
-	return &http.Response{StatusCode: got.Status, Header: got.header, Body: io.NopCloser(&got.Body)}, nil
 }
 
 // A Response is an http.ResponseWriter that buffers what it gets.

@@ -15,7 +15,6 @@ import (
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
 	"lictor/cmd/lictor/container"
-	"lictor/cmd/lictor/entryfile"
 	"lictor/cmd/lictor/reexec"
 	"lictor/internal/foundation/sys/gctune"
 )
@@ -77,7 +76,7 @@ func runAgent(c *cli.Console, flags []config.FlagValue, load func() (*config.Loa
 		return binary.Check(ctx, flags, loaded, h)
 	}
 	a, err := agent.New(agent.Config{Load: load, Output: c.Out, ResultCacheBytes: container.ResultCacheBytes(), CheckRestart: checkRestart, Handoff: handoff,
-		Signals: c.Signals, SpareMemory: container.SpareMemory(), CheckEntry: entryfile.WarningsVia,
+		Signals: c.Signals, SpareMemory: container.SpareMemory(),
 		Build: agent.Build{Version: consulVersion, Revision: revision, Date: date, LictorVersion: lictorVersion}})
 	if err != nil {
 		return explainConfig(err)

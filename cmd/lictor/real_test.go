@@ -10,7 +10,6 @@ import (
 	"lictor/agent"
 	"lictor/agent/config"
 	"lictor/cmd/lictor/cli"
-	"lictor/cmd/lictor/entryfile"
 	"lictor/internal/test/kit/ready"
 	"lictor/internal/test/kit/tier"
 )
@@ -31,8 +30,7 @@ func newRealAgent(t *testing.T, hcl string) *realAgent {
 	text := fmt.Sprintf(`ports { http = %d dns = %d serf_lan = %d serf_wan = %d server = %d grpc_tls = -1 } bind_addr = "127.0.0.1" data_dir = %q
 		limits { http_max_conns_per_client = 10000 } performance { raft_multiplier = 1 rpc_hold_timeout = "1s" } %s`, ports[0], ports[1], ports[2], ports[3], ports[4], t.TempDir(), hcl)
 	a, err := agent.New(agent.Config{Output: io.Discard, Build: agent.Build{Version: consulVersion, LictorVersion: lictorVersion},
-		CheckEntry: entryfile.WarningsVia,
-		Load:       func() (*config.Loaded, error) { return config.Load(config.Options{Fragments: []string{text}}) }})
+		Load: func() (*config.Loaded, error) { return config.Load(config.Options{Fragments: []string{text}}) }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -157,10 +156,4 @@ func (a *agent) createSession(ctx context.Context, node, name string, ttl time.D
 
 func (a *agent) destroySession(ctx context.Context, id string) error {
 	return a.put(ctx, "/v1/session/destroy/"+id, nil)
-}
-
-// hasStatus reports whether err is a response with this status code.
-func hasStatus(err error, code int) bool {
-	status, ok := errors.AsType[*apiclient.Status](err)
-	return ok && status.Code == code
 }

@@ -33,7 +33,7 @@ func (r *reconciler) commit(ctx context.Context, b *batch) error {
 	r.status.transactions.WithLabelValues("error").Inc()
 	failure, rolledBack := errors.AsType[*rollback](err)
 	delay, limited := retryAfter(err)
-	tooLarge := hasStatus(err, http.StatusRequestEntityTooLarge)
+	tooLarge := apiclient.HasStatus(err, http.StatusRequestEntityTooLarge)
 	switch {
 	case ctx.Err() != nil || errors.Is(err, kvlock.ErrLost):
 		return err

@@ -202,7 +202,7 @@ func TestFrozenLeaderCannotWrite(t *testing.T) {
 	w.start().awaitMetric("leader 1")
 	frozen.awaitMetric("leader 0")
 	err := w.admin.Call(t.Context(), apiclient.Request{Method: http.MethodPut, Path: "/v1/txn", Body: bytes.NewReader(stale)}, nil)
-	if !hasStatus(err, http.StatusConflict) {
+	if !apiclient.HasStatus(err, http.StatusConflict) {
 		t.Errorf("the former leader's transaction returned %v, want 409", err)
 	}
 	frozen.intercept.Store(nil)

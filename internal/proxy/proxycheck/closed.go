@@ -27,18 +27,19 @@ type Closed struct {
 func ClosedProxies(ctx context.Context, cl *apiclient.Client, service, localNode string) (all []Closed, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c := &checker{client: cl}
-	var proxies []sidecar
+	agent := &api{client: cl}
+	c := &checker{cluster: agent}
+	var proxies []Sidecar
 	for _, path := range []string{"/v1/catalog/connect/", "/v1/catalog/service/"} {
-		var rows []sidecar
-		if err := c.get(ctx, path+service, url.Values{"merge-central-config": {""}, "filter": {`ServiceKind != ""`}}, &rows); err != nil {
+		var rows []Sidecar
+		if err := agent.get(ctx, path+service, url.Values{"merge-central-config": {""}, "filter": {`ServiceKind != ""`}}, &rows); err != nil {
 			return nil, err
 		}
-		proxies = append(proxies, slices.DeleteFunc(rows, func(s sidecar) bool { return s.isMarked() || len(s.ServiceProxy.EnvoyExtensions) == 0 })...)
+		proxies = append(proxies, slices.DeleteFunc(rows, func(s Sidecar) bool { return s.isMarked() || len(s.ServiceProxy.EnvoyExtensions) == 0 })...)
 	}
 	var metrics struct{ Gauges []telemetry.GaugeValue }
 	if len(proxies) > 0 && localNode != "" {
-		_ = c.get(ctx, "/v1/agent/metrics", nil, &metrics) // the other causes do not depend on the metrics
+		_ = agent.get(ctx, "/v1/agent/metrics", nil, &metrics) // the other causes do not depend on the metrics
 	}
 	for _, s := range proxies {
 		causes, certain := s.invalidExtensions(), release.AtLeast(c.readAgents(ctx).releaseOf(s), release.Previous)
@@ -56,7 +57,7 @@ func ClosedProxies(ctx context.Context, cl *apiclient.Client, service, localNode
 	return all, nil
 }
 
-func (s sidecar) invalidExtensions() (causes []string) {
+func (s Sidecar) invalidExtensions() (causes []string) {
 	instance := &catalog.Instance{Kind: s.ServiceKind, ID: s.ServiceID, Proxy: s.ServiceProxy}
 	for _, x := range s.ServiceProxy.EnvoyExtensions {
 		if err, traffic := extension.CheckFor(x, instance), deniedTraffic(x, s.ServiceKind); err != nil && traffic != "" {
@@ -67,7 +68,7 @@ func (s sidecar) invalidExtensions() (causes []string) {
 }
 
 // rejectedExtensions reads the gauges of the proxy's agent. Their names start with a configurable prefix.
-func (s sidecar) rejectedExtensions(gauges []telemetry.GaugeValue) (causes []string) {
+func (s Sidecar) rejectedExtensions(gauges []telemetry.GaugeValue) (causes []string) {
 	for _, g := range gauges {
 		if strings.HasSuffix(g.Name, "xds.server.proxyClosed") && g.Value > 0 && g.Labels["proxy"] == s.ServiceID {
 			causes = append(causes, fmt.Sprintf("all %s traffic is denied because of the extension %q: the agent's log has the cause",

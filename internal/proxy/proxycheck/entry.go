@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"lictor/catalog"
-	"lictor/internal/apiclient"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/mesh/serviceconfig"
 	"lictor/internal/proxy"
@@ -13,14 +12,14 @@ import (
 // Entry reports the settings of a config entry, which has just been written, that built-in proxies cannot enforce. It sends no
 // request unless the entry has routes, or a setting that some proxy could fail to enforce. If it cannot see all affected proxies, its findings
 // are conditional.
-func Entry(ctx context.Context, cl *apiclient.Client, e *configentry.Entry) Report {
+func Entry(ctx context.Context, cluster Cluster, e *configentry.Entry) Report {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	content, err := e.Content()
 	if err != nil {
 		return Report{}
 	}
-	c := &checker{client: cl}
+	c := &checker{cluster: cluster}
 	var possible []proxy.Problem
 	switch content := content.(type) {
 	case *configentry.Router, *configentry.Splitter:
@@ -32,7 +31,7 @@ func Entry(ctx context.Context, cl *apiclient.Client, e *configentry.Entry) Repo
 	case *configentry.ProxySettings:
 		possible, err = c.checkDefaults(ctx, e, &configentry.ServiceSettings{})
 	}
-	incomplete := err != nil || c.filtered || c.report.Truncated
+	incomplete := err != nil || cluster.Filtered() || c.report.Truncated
 	if incomplete && len(c.report.Findings) == 0 {
 		c.report.Truncated = false
 		for _, problem := range possible {

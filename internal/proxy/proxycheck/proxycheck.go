@@ -8,13 +8,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
 	"lictor/catalog"
-	"lictor/internal/apiclient"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/proxy"
 )
@@ -51,10 +48,9 @@ type Report struct {
 
 // A checker collects the findings of one check.
 type checker struct {
-	client   *apiclient.Client
-	report   Report
-	filtered bool    // ACLs hid part of a response
-	agents   *agents // nil until needed
+	cluster Cluster
+	report  Report
+	agents  *agents // nil until needed
 }
 
 // add records a finding, once for all instances of its service.
@@ -77,34 +73,15 @@ func (f Finding) rank() int {
 	return 1
 }
 
-// get reads from the agent. It does not wait for a rate limit.
-func (c *checker) get(ctx context.Context, path string, query url.Values, out any) error {
-	response, err := c.client.Do(ctx, apiclient.Request{Method: http.MethodGet, Path: path, Query: query, NoRetry: true})
-	c.filtered = c.filtered || apiclient.Filtered(response, err)
+// readIntentions adds the intentions of a service to rules.
+func (c *checker) readIntentions(ctx context.Context, service string, rules *proxy.Rules) error {
+	intentions, err := c.cluster.Intentions(ctx, service)
 	if err != nil {
 		return err
 	}
-	defer response.Body.Close()
-	return json.NewDecoder(response.Body).Decode(out)
-}
-
-// getEntry leaves out unchanged if the entry does not exist.
-func (c *checker) getEntry(ctx context.Context, kind, name string, out any) error {
-	if err := c.get(ctx, "/v1/config/"+kind+"/"+name, nil, out); !apiclient.NotFound(err) {
-		return err
-	}
-	return nil
-}
-
-// readIntentions adds the intentions of a service to rules.
-func (c *checker) readIntentions(ctx context.Context, service string, rules *proxy.Rules) error {
-	var matches map[string][]*configentry.Intention
-	if err := c.get(ctx, "/v1/connect/intentions/match", url.Values{"by": {"destination"}, "name": {service}}, &matches); err != nil {
-		return err
-	}
 	var entry struct{ JWT *configentry.JWTRequirement }
-	err := c.getEntry(ctx, configentry.ServiceIntentions, service, &entry)
-	rules.Intentions, rules.JWT = matches[service], entry.JWT
+	err = c.cluster.Entry(ctx, configentry.ServiceIntentions, service, &entry)
+	rules.Intentions, rules.JWT = intentions, entry.JWT
 	return err
 }
 
@@ -122,7 +99,7 @@ func problems(p catalog.Proxy, rules proxy.Rules) ([]proxy.Problem, error) {
 }
 
 // examine records the problems of a sidecar with the given configuration.
-func (c *checker) examine(ctx context.Context, s sidecar, p catalog.Proxy, rules proxy.Rules) error {
+func (c *checker) examine(ctx context.Context, s Sidecar, p catalog.Proxy, rules proxy.Rules) error {
 	found, err := problems(p, rules)
 	for _, problem := range found {
 		c.add(Finding{problem, s.service(), s.isMarked()})

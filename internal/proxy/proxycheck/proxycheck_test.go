@@ -41,7 +41,7 @@ func checkEntry(t *testing.T, text string, agent fakeAgent) Report {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Entry(t.Context(), cl, e)
+	return Entry(t.Context(), FromAPI(cl), e)
 }
 
 const (

@@ -2,14 +2,13 @@ package proxycheck
 
 import (
 	"context"
-	"encoding/json"
 
 	"lictor/internal/proxy"
 )
 
 func (c *checker) routeProblems(ctx context.Context, service string) ([]proxy.Problem, error) {
-	var response json.RawMessage
-	if err := c.get(ctx, "/v1/discovery-chain/"+service, nil, &response); err != nil {
+	response, err := c.cluster.Chain(ctx, service)
+	if err != nil {
 		return nil, err
 	}
 	return proxy.UnenforceableRoutes(service, response)
@@ -21,7 +20,7 @@ func (c *checker) checkRoutes(ctx context.Context, service string) Report {
 	if len(found) == 0 {
 		return Report{}
 	}
-	if names, err := c.proxyNames(ctx); err == nil && len(names) == 0 && !c.filtered {
+	if names, err := c.proxyNames(ctx); err == nil && len(names) == 0 && !c.cluster.Filtered() {
 		return Report{}
 	}
 	for _, problem := range found {
@@ -31,7 +30,7 @@ func (c *checker) checkRoutes(ctx context.Context, service string) Report {
 }
 
 // examineUpstreams records the routes that sidecars cannot carry out. A chain that the token cannot read is left out.
-func (c *checker) examineUpstreams(ctx context.Context, sidecars []sidecar) {
+func (c *checker) examineUpstreams(ctx context.Context, sidecars []Sidecar) {
 	byUpstream := map[string][]proxy.Problem{}
 	for _, s := range sidecars {
 		for _, u := range s.effective(s.ServiceProxy).Upstreams {

@@ -2,20 +2,20 @@ package proxycheck
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 
 	"lictor/catalog"
-	"lictor/internal/apiclient"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/proxy"
 )
 
 // Service reports everything that the built-in proxies of a service cannot enforce.
-func Service(ctx context.Context, cl *apiclient.Client, service string) (Report, error) {
+func Service(ctx context.Context, cluster Cluster, service string) (Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c := &checker{client: cl}
-	sidecars, err := c.sidecarsAt(ctx, "/v1/catalog/connect/"+service)
+	c := &checker{cluster: cluster}
+	sidecars, err := c.maybeBuiltin(ctx, cluster.Sidecars, service)
 	if err != nil || len(sidecars) == 0 {
 		return Report{}, err
 	}
@@ -25,11 +25,15 @@ func Service(ctx context.Context, cl *apiclient.Client, service string) (Report,
 			EnvoyExtensions []catalog.EnvoyExtension
 		}
 	}
-	if err := c.get(ctx, "/v1/discovery-chain/"+service, nil, &compiled); err != nil {
+	response, err := cluster.Chain(ctx, service)
+	if err != nil {
+		return Report{}, err
+	}
+	if err := json.Unmarshal(response, &compiled); err != nil {
 		return Report{}, err
 	}
 	var defaults struct{ RateLimits *configentry.RateLimits }
-	if err := c.getEntry(ctx, configentry.ServiceDefaults, service, &defaults); err != nil {
+	if err := cluster.Entry(ctx, configentry.ServiceDefaults, service, &defaults); err != nil {
 		return Report{}, err
 	}
 	rules := proxy.Rules{Protocol: compiled.Chain.Protocol, RateLimits: defaults.RateLimits}

@@ -3,8 +3,6 @@ package proxycheck
 import (
 	"context"
 	"fmt"
-	"maps"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -15,26 +13,19 @@ import (
 
 const everyService = "*"
 
-// A sidecar is a row of /v1/catalog/service or /v1/catalog/connect.
-type sidecar struct {
-	Node, Datacenter, ServiceKind, ServiceID string
-	ServiceMeta                              map[string]string
-	ServiceProxy                             catalog.Proxy
-}
+func (s Sidecar) service() string { return s.ServiceProxy.DestinationServiceName }
 
-func (s sidecar) service() string { return s.ServiceProxy.DestinationServiceName }
-
-func (s sidecar) isMarked() bool { return s.ServiceMeta[catalog.BuiltinProxyMeta] != "" }
+func (s Sidecar) isMarked() bool { return s.ServiceMeta[catalog.BuiltinProxyMeta] != "" }
 
 // effective returns the part of p that the proxy reads. A standalone proxy takes everything but extensions from its flags.
-func (s sidecar) effective(p catalog.Proxy) catalog.Proxy {
+func (s Sidecar) effective(p catalog.Proxy) catalog.Proxy {
 	if s.ServiceMeta[catalog.BuiltinProxyMeta] == catalog.BuiltinStandalone {
 		return catalog.Proxy{DestinationServiceName: p.DestinationServiceName, EnvoyExtensions: p.EnvoyExtensions}
 	}
 	return p
 }
 
-// agents describes the agents in the datacenter of the agent that the command talks to.
+// agents describes the agents in the datacenter of the agent that serves the reads.
 type agents struct {
 	datacenter string            // "" if their releases are unknown
 	notMarking map[string]bool   // by node name, in lower case
@@ -47,13 +38,7 @@ func (c *checker) readAgents(ctx context.Context) *agents {
 		return c.agents
 	}
 	c.agents = &agents{notMarking: map[string]bool{}, releases: map[string]string{}}
-	var members []struct {
-		Name, Release string
-		Tags          map[string]string
-	}
-	filtered := c.filtered
-	err := c.get(ctx, "/v1/agent/members", url.Values{"releases": {""}}, &members)
-	c.filtered = filtered // the catalog hides the sidecars of hidden nodes too
+	members, err := c.cluster.Agents(ctx)
 	if err != nil {
 		return c.agents
 	}
@@ -69,7 +54,7 @@ func (c *checker) readAgents(ctx context.Context) *agents {
 }
 
 // releaseOf returns the release of a sidecar's agent, or "" if it is unknown.
-func (a *agents) releaseOf(s sidecar) string {
+func (a *agents) releaseOf(s Sidecar) string {
 	if !strings.EqualFold(s.Datacenter, a.datacenter) {
 		return ""
 	}
@@ -77,26 +62,27 @@ func (a *agents) releaseOf(s sidecar) string {
 }
 
 // wouldMark reports whether a sidecar would be marked if a built-in proxy ran it. A node without an agent can run none.
-func (a *agents) wouldMark(s sidecar) bool {
+func (a *agents) wouldMark(s Sidecar) bool {
 	knownAgent := a.datacenter != "" && strings.EqualFold(s.Datacenter, a.datacenter) && !a.notMarking[strings.ToLower(s.Node)]
 	return knownAgent && s.Node != clusterreg.Node && len(s.ServiceMeta) < catalog.MaxMetaPairs
 }
 
-// sidecarsAt reads catalog rows, and returns the sidecars that are or may be built-in proxies.
-func (c *checker) sidecarsAt(ctx context.Context, path string) (rows []sidecar, err error) {
-	if err := c.get(ctx, path, nil, &rows); err != nil {
+// maybeBuiltin lists the instances of a service, and returns the sidecars that are or may be built-in proxies.
+func (c *checker) maybeBuiltin(ctx context.Context, list func(context.Context, string) ([]Sidecar, error), service string) ([]Sidecar, error) {
+	rows, err := list(ctx, service)
+	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(rows, func(s sidecar) bool {
+	return slices.DeleteFunc(rows, func(s Sidecar) bool {
 		return s.ServiceKind != catalog.ConnectProxy || (!s.isMarked() && c.readAgents(ctx).wouldMark(s))
 	}), nil
 }
 
 // sidecarsOf returns the sidecars of a service that are or may be built-in proxies. For everyService it reads at most maxServices
 // services, beginning with the marked ones.
-func (c *checker) sidecarsOf(ctx context.Context, service string) (all []sidecar, err error) {
+func (c *checker) sidecarsOf(ctx context.Context, service string) (all []Sidecar, err error) {
 	if service != everyService {
-		return c.sidecarsAt(ctx, "/v1/catalog/connect/"+service)
+		return c.maybeBuiltin(ctx, c.cluster.Sidecars, service)
 	}
 	names, err := c.proxyNames(ctx)
 	if err != nil {
@@ -104,7 +90,7 @@ func (c *checker) sidecarsOf(ctx context.Context, service string) (all []sidecar
 	}
 	c.report.Truncated = len(names) > maxServices
 	for _, name := range names[:min(len(names), maxServices)] {
-		sidecars, err := c.sidecarsAt(ctx, "/v1/catalog/service/"+name)
+		sidecars, err := c.maybeBuiltin(ctx, c.cluster.Instances, name)
 		if err != nil {
 			return nil, err
 		}
@@ -116,7 +102,7 @@ func (c *checker) sidecarsOf(ctx context.Context, service string) (all []sidecar
 // proxyNames lists the proxy services that have a marked instance. The others follow, unless every agent marks its sidecars.
 func (c *checker) proxyNames(ctx context.Context) ([]string, error) {
 	isProxy := fmt.Sprintf("ServiceKind == %q", catalog.ConnectProxy)
-	marked, err := c.serviceNames(ctx, fmt.Sprintf("%s and (%q in ServiceMeta or Node == %q)", isProxy, catalog.BuiltinProxyMeta, clusterreg.Node))
+	marked, err := c.cluster.ServiceNames(ctx, fmt.Sprintf("%s and (%q in ServiceMeta or Node == %q)", isProxy, catalog.BuiltinProxyMeta, clusterreg.Node))
 	if err != nil {
 		return nil, err
 	}
@@ -124,16 +110,10 @@ func (c *checker) proxyNames(ctx context.Context) ([]string, error) {
 	if a := c.readAgents(ctx); a.datacenter != "" && len(a.notMarking) == 0 {
 		others += fmt.Sprintf(" and Datacenter != %q", a.datacenter) // matches only with -datacenter
 	}
-	unmarked, err := c.serviceNames(ctx, others)
+	unmarked, err := c.cluster.ServiceNames(ctx, others)
 	unmarked = slices.DeleteFunc(unmarked, func(name string) bool {
 		_, found := slices.BinarySearch(marked, name)
 		return found
 	})
 	return append(marked, unmarked...), err
-}
-
-func (c *checker) serviceNames(ctx context.Context, filter string) ([]string, error) {
-	var services map[string][]string
-	err := c.get(ctx, "/v1/catalog/services", url.Values{"filter": {filter}}, &services)
-	return slices.Sorted(maps.Keys(services)), err
 }

@@ -41,7 +41,7 @@ func formCluster(ctx context.Context, c *cutover, targets []*serverStatus) error
 	expect := apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/bootstrap", Query: url.Values{"expect": {strconv.Itoa(voters)}}}
 	for _, i := range leaderless {
 		err := c.to[i].call(ctx, expect, nil)
-		if err != nil && !hasStatus(err, http.StatusConflict) && !apiclient.NotFound(err) { // it has a cluster, or runs an older release
+		if err != nil && !apiclient.HasStatus(err, http.StatusConflict) && !apiclient.NotFound(err) { // it has a cluster, or runs an older release
 			return fmt.Errorf("set bootstrap_expect: %w", err)
 		}
 	}

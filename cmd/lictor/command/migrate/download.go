@@ -21,7 +21,7 @@ func downloadSnapshot(ctx context.Context, cl *apiclient.Client, query url.Value
 		if err == nil {
 			err = read(response.Body)
 			response.Body.Close()
-		} else if !hasStatus(err, http.StatusInternalServerError) {
+		} else if !apiclient.HasStatus(err, http.StatusInternalServerError) {
 			return err
 		}
 		if err == nil || ctx.Err() != nil {

@@ -70,7 +70,7 @@ func (d *diagnosis) service(ctx context.Context, name string) error {
 
 // builtinProxies reports the settings that the service's built-in proxies cannot enforce.
 func (d *diagnosis) builtinProxies(ctx context.Context, name string) {
-	report, err := proxycheck.Service(ctx, d.client, name)
+	report, err := proxycheck.Service(ctx, proxycheck.FromAPI(d.client), name)
 	if err != nil {
 		d.note("failed to check the sidecars of %s for settings that need Envoy: %s", name, err)
 	}

@@ -27,9 +27,10 @@ var layers = []layer{
 	}},
 	{"Protocols", []string{
 		"dnsserver", "httpapi", "internal/consulwire", "internal/grpcserver", "internal/mesh/proxystate", "internal/mesh/xds", "internal/peering/stream",
+		"internal/apiclient", "internal/proxy",
 	}},
 	{"Agent", []string{"agent"}},
-	{"Commands", []string{"cmd", "dist/monitoring", "docs/examples", "internal/apiclient", "internal/proxy"}},
+	{"Commands", []string{"cmd", "dist/monitoring", "docs/examples"}},
 }
 
 // restrictions narrows what some packages may import. Each entry applies to subpackages too.
@@ -101,6 +102,9 @@ func checkImport(t *testing.T, name, dep string) {
 	}
 	if within(name, "httpapi") && within(dep, "agent") {
 		t.Errorf("%s imports %s: httpapi imports nothing from agent, whatever the layer", name, dep)
+	}
+	if dep == "internal/apiclient" && layers[layerOf(name)].name != "Commands" && !within(name, "internal/proxy") {
+		t.Errorf("%s imports apiclient: the agent reads its views, not its own HTTP API", name)
 	}
 	if dep == "agent/local" && name != "agent" {
 		t.Errorf("%s imports agent/local, which is for agent alone: declare the few methods it needs", name)
