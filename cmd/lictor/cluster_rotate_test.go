@@ -15,7 +15,7 @@ func TestRotationKeepsTheCAOfClientCertificates(t *testing.T) {
 	s.create("")
 	const finish = "cluster rotate-ca finish"
 	refused := func() {
-		s.lictor("cluster rotate-ca trust", 0, "Restart each Envoy")
+		s.lictor("cluster rotate-ca trust", 0, "with both CAs before the switch step")
 		s.lictor(finish, 1, "switch first")
 		s.await("cluster rotate-ca switch", "The new CA")
 		s.await("cluster status -format=json", `"Current": true`)

@@ -53,8 +53,8 @@ func readRoots(ctx context.Context, api *apiclient.Client) (string, error) {
 // NewRotateCATrust implements "lictor cluster rotate-ca trust".
 func NewRotateCATrust(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	return newCAStep(fs, c, enrollment.StepTrust, "==> Created a new CA. The agents trust both CAs\n"+
-		"==> Envoy reads the CA only when it starts. Restart each Envoy that uses the agent's gRPC TLS port with both CAs before the switch step,\n"+
-		"    or it gets no more updates once it reconnects\n"+
+		"==> An Envoy that lictor connect envoy started on Linux, without a template, follows its agent's CA file. Restart any other\n"+
+		"    Envoy on an agent's gRPC TLS port with both CAs before the switch step, or it gets no more updates once it reconnects\n"+
 		"==> Give the output of lictor cluster ca to everything that has a copy of the CA, then run lictor cluster rotate-ca switch\n")
 }
 

@@ -15,8 +15,8 @@ import (
 func NewRotateCATrust(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 	r := newCARotation(fs, c)
 	return r.step(r.trust, "Created a new CA. The files in %s trust both CAs\n"+
-		"==> Envoy reads the CA only when it starts. Restart each Envoy that uses the agent's gRPC TLS port with both CAs before the switch step,\n"+
-		"    or it gets no more updates once it reconnects", "rotate-ca switch")
+		"==> Envoy does not notice a CA file that is overwritten in place. Restart each Envoy on an agent's gRPC TLS port with both CAs\n"+
+		"    before the switch step, or it gets no more updates once it reconnects", "rotate-ca switch")
 }
 
 // NewRotateCASwitch implements "lictor init rotate-ca switch".
