@@ -1,7 +1,8 @@
 import type { ComponentChildren, InputHTMLAttributes } from 'preact';
-import { useId, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { APIError } from '../api/client';
-import { RefusalNotice, Refusals, useRefusal } from './Refusal';
+import { Field, type FieldProps } from './Field';
+import { Refusals } from './Refusal';
 
 interface Control<T> {
   label: string;
@@ -25,69 +26,63 @@ export function Form({ error, onSubmit, children }: { error?: APIError; onSubmit
 }
 
 interface TextFieldProps
-  extends Control<string>, Pick<InputHTMLAttributes, 'required' | 'disabled' | 'placeholder' | 'pattern' | 'autofocus'> {
-  hint?: string;
+  extends
+    Control<string>,
+    FieldProps,
+    Pick<InputHTMLAttributes, 'required' | 'disabled' | 'placeholder' | 'pattern' | 'autofocus'> {
+  /** The ID of a datalist with suggestions. */
+  list?: string;
   secret?: boolean;
   /** Keeps surrounding white space, for a value or free text. Names, paths and IDs drop it. */
   exact?: boolean;
-  /** Matches the errors of the form that are about this field. */
-  refusal?: RegExp;
 }
 
-export function TextField({ label, hint, secret, exact, refusal: pattern, value, onChange, ...attributes }: TextFieldProps) {
-  const id = useId();
-  const refusal = useRefusal(pattern);
+export function TextField({ label, hint, warning, refusal, secret, exact, value, onChange, ...attributes }: TextFieldProps) {
   // A new key in a stored folder whose name starts with a space must stay in that folder.
   const [indented] = useState(/^\s/.test(value));
   const clean = (text: string) => (exact ? text : indented ? text.trimEnd() : text.trim());
-  // While the user types, a space at the end may become an inner one.
-  const [typed, setTyped] = useState<string>();
+  // While the user types, a space at the end may become an inner one. Spaces alone are dropped, so that `required` sees an empty field.
+  const [typed, setTyped] = useState<{ text: string }>();
   return (
-    <div class="field">
-      <label for={id}>{label}</label>
-      <input
-        {...attributes}
-        {...(secret ? { type: 'password' } : { type: 'text' })}
-        id={id}
-        value={typed !== undefined && clean(typed) === value ? typed : value}
-        aria-describedby={refusal ? `${id}-refusal` : hint && `${id}-hint`}
-        aria-invalid={refusal && true}
-        autocomplete="off"
-        spellcheck={false}
-        onInput={({ currentTarget }) => {
-          setTyped(currentTarget.value);
-          onChange(clean(currentTarget.value));
-        }}
-        onBlur={() => setTyped(undefined)}
-      />
-      {hint && <small id={`${id}-hint`}>{hint}</small>}
-      <RefusalNotice id={`${id}-refusal`} refusal={refusal} />
-    </div>
+    <Field label={label} hint={hint} warning={warning} refusal={refusal}>
+      {(control) => (
+        <input
+          {...attributes}
+          {...control}
+          {...(secret ? { type: 'password', list: undefined } : { type: 'text' })}
+          value={value && typed && clean(typed.text) === value ? typed.text : value}
+          autocomplete="off"
+          spellcheck={false}
+          onInput={({ currentTarget }) => {
+            setTyped({ text: currentTarget.value });
+            onChange(clean(currentTarget.value));
+          }}
+          onBlur={() => setTyped(undefined)}
+        />
+      )}
+    </Field>
   );
 }
 
-/** Options are [value, title]. `compact` hides the label, for toolbars. */
+/** Options are [value, title]. */
 export function Select<T extends string>({
-  label,
   value,
   onChange,
   options,
-  compact,
-}: Control<T> & { options: [T, string][]; compact?: boolean }) {
-  const id = useId();
+  ...field
+}: Control<T> & FieldProps & { options: [T, string][] }) {
   return (
-    <div class="field">
-      <label for={id} class={compact ? 'visually-hidden' : undefined}>
-        {label}
-      </label>
-      <select id={id} value={value} onChange={(event) => onChange(event.currentTarget.value as T)}>
-        {options.map(([option, title]) => (
-          <option key={option} value={option}>
-            {title}
-          </option>
-        ))}
-      </select>
-    </div>
+    <Field {...field}>
+      {(control) => (
+        <select {...control} value={value} onChange={(event) => onChange(event.currentTarget.value as T)}>
+          {options.map(([option, title]) => (
+            <option key={option} value={option}>
+              {title}
+            </option>
+          ))}
+        </select>
+      )}
+    </Field>
   );
 }
 
