@@ -2,19 +2,9 @@ import type { Page } from '@playwright/test';
 import { rootToken } from './support/agent';
 import { expect, test } from './support/fixtures';
 import { button, editor, putKeys, save, stored } from './support/kv';
+import { account, logIn } from './support/login';
 import { startProvider } from './support/oidc';
 import { startProxy } from './support/proxy';
-
-const account = (page: Page) => page.getByRole('region', { name: 'Account' });
-
-async function logIn(page: Page, secret: string) {
-  await account(page)
-    .getByRole('button', { name: /Log in|Switch token/ })
-    .click();
-  await page.getByLabel('ACL token').fill(secret);
-  await page.keyboard.press('Enter');
-  await expect(page.getByRole('dialog')).toHaveCount(0);
-}
 
 test('tabs share logins and logouts, and the token ends with the last tab', async ({ context, page, agent }) => {
   async function newTab() {

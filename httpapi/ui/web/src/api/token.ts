@@ -1,4 +1,4 @@
-import { signal } from '@preact/signals';
+import { computed, signal } from '@preact/signals';
 import { apiBase } from '../app/settings';
 
 // The secret stays in each tab's sessionStorage, so it is gone once the last tab closes. Tabs pass it to each other over a
@@ -31,7 +31,7 @@ export const token = signal(readLogin().secret);
 
 export const tokenIssuer = () => readLogin().issuer;
 
-const randomID = () => crypto.getRandomValues(new Uint32Array(4)).join('-');
+export const randomID = () => crypto.getRandomValues(new Uint32Array(4)).join('-');
 const seriesOf = (id: string) => id.replace(/\/.*/, '');
 
 // The token cannot tell of a logout, because it is also empty while a tab catches up with a new login.
@@ -45,6 +45,26 @@ export function onLogout(discard: () => void) {
     previous = current;
   });
 }
+
+/** Counts the times that the servers reported the token as expired or deleted. */
+const losses = signal(0);
+
+/** The token stays in use, because it may be local to another datacenter. */
+export const reportTokenLost = () => void (losses.value = losses.peek() + 1);
+
+const tokenState = computed(() => ({ secret: token.value, losses: losses.value }));
+
+/** Calls `discard` with the former secret after each login, logout or switch in any tab, and when the token is lost. */
+export function onTokenChange(discard: (former: string) => void) {
+  let previous = tokenState.peek();
+  tokenState.subscribe((current) => {
+    if (current !== previous) discard(previous.secret);
+    previous = current;
+  });
+}
+
+/** Like onTokenChange, but not for a login after anonymous use, which anyone could repeat. */
+export const onTokenEnd = (discard: () => void) => onTokenChange((former) => former && discard());
 
 function store(login: Login) {
   for (const name of ['id', 'secret', 'issuer'] as const) {

@@ -4,6 +4,7 @@ import { send, withParams, type APIError, type Params } from './client';
 import { connectionHeld, holdForQuery, holdForStream, inTurn, nextRefresh } from './connection';
 import { runWhileVisible, sleep } from './live';
 import { leaderless } from './outage';
+import { token } from './token';
 
 /** `data` is undefined until the first response, and keeps the last result during an outage. */
 export interface Query<T> {
@@ -66,7 +67,9 @@ export function useQuery<T>(
   { params, blocking, main, poll, optional, stopIfDenied, urgent, parse = JSON.parse }: QueryOptions<T> = {},
 ): Query<T> & { reload: () => void } {
   const url = path && withParams(path, params);
-  const [state, setState] = useState<Query<T> & { url?: string }>({});
+  // The sidebar and the banners outlive a page, but must not show what another token read.
+  const id = `${token.value} ${url}`;
+  const [state, setState] = useState<Query<T> & { id?: string }>({});
   const [reloads, setReloads] = useState(0);
   useEffect(() => {
     if (!url) return;
@@ -81,7 +84,7 @@ export function useQuery<T>(
         const result = await (!mayBlock(index) ? readOnce() : main ? block(signal) : holdForQuery(signal, block));
         if (!result || signal.aborted) continue;
         const { filtered, nextCursor } = result;
-        setState({ url, data: parse(result.text || 'null'), filtered, nextCursor, updated: Date.now() });
+        setState({ id, data: parse(result.text || 'null'), filtered, nextCursor, updated: Date.now() });
         if (!blocking && !poll) return;
         index = blocking ? result.index : 0;
         await sleep(poll ?? minBlockingInterval, signal);
@@ -89,14 +92,14 @@ export function useQuery<T>(
           await sleep(pollInterval(result.text.length) - (poll ?? minBlockingInterval), AbortSignal.any([signal, refresh]));
       }
     };
-    const onError = (error: APIError) => setState((last) => failed(last, url, error));
+    const onError = (error: APIError) => setState((last) => failed(last, id, error));
     return runWhileVisible(main ? (signal) => holdForStream(() => follow(signal)) : follow, onError, stopIfDenied);
-  }, [url, blocking, main, poll, optional, stopIfDenied, urgent, parse, reloads]);
-  return { ...(state.url === url ? state : {}), reload: () => setReloads((n) => n + 1) };
+  }, [id, url, blocking, main, poll, optional, stopIfDenied, urgent, parse, reloads]);
+  return { ...(state.id === id ? state : {}), reload: () => setReloads((n) => n + 1) };
 }
 
-/** Keeps the last result of the same URL, unless it is now denied or gone. An unsaved edit needs it even then. */
-export function failed<T>(last: Query<T> & { url?: string }, url: string, error: APIError) {
+/** Keeps the last result of the same query, unless it is now denied or gone. An unsaved edit needs it even then. */
+export function failed<T>(last: Query<T> & { id?: string }, id: string, error: APIError) {
   const keep = (error.status !== 403 && error.status !== 404) || hasInput();
-  return last.url === url && keep ? { ...last, error } : { url, error };
+  return last.id === id && keep ? { ...last, error } : { id, error };
 }

@@ -30,7 +30,7 @@ const withoutSelector = ({ status, message }: APIError) =>
 export function useWatch<T>(selectors: Record<keyof T & string, string | string[] | true>, params?: Params): Query<Rows<T>> {
   const url = withParams('/v1/watch', { ...selectors, ...params });
   const kinds = Object.keys(selectors).join();
-  const [state, setState] = useState<Query<Rows<T>> & { url?: string }>({});
+  const [state, setState] = useState<Query<Rows<T>> & { id?: string }>({});
   useEffect(() => {
     const tables = new Map(kinds.split(',').map((kind) => [kind, new Map<string, unknown>()]));
     let lastID: string | undefined;
@@ -67,7 +67,7 @@ export function useWatch<T>(selectors: Record<keyof T & string, string | string[
           if (synced && changed && lastID !== 'partial') {
             changed = false;
             setState({
-              url,
+              id: url,
               data: Object.fromEntries([...tables].map(([kind, table]) => [kind, [...table.values()]])) as Rows<T>,
             });
           }
@@ -93,5 +93,5 @@ export function useWatch<T>(selectors: Record<keyof T & string, string | string[
       (error) => setState((last) => failed({ ...last, updated }, url, withoutSelector(error))),
     );
   }, [url, kinds]);
-  return state.url === url ? state : {};
+  return state.id === url ? state : {};
 }

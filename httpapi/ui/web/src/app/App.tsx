@@ -6,6 +6,7 @@ import { useModule } from '../components/useModule';
 import { pageLoaders } from '../pages';
 import { ClusterStatus } from './ClusterStatus';
 import { ErrorBoundary } from './ErrorBoundary';
+import { HeldEdit } from './HeldEdit';
 import { pageKey } from './pageKey';
 import { Problems, ProblemsLink, useProblems } from './Problems';
 import { route } from './router';
@@ -29,6 +30,7 @@ export function App() {
       <main id="main" tabIndex={-1}>
         <ClusterStatus key={dc} datacenters={datacenters} problemsLink={problemsLink}>
           {section === 'overview' && <Problems groups={problems} />}
+          <HeldEdit />
           <ErrorBoundary>
             {/* The key discards page state when the datacenter or the user changes. */}
             {section ? <SectionPage key={`${dc}/${name}/${pageKey.value}`} section={section} path={path} /> : <NotFound />}

@@ -1,16 +1,19 @@
-import { signal } from '@preact/signals';
-import { onLogout, token } from '../api/token';
-import { hasInput } from './router';
+import { batch, signal } from '@preact/signals';
+import { onLogout, onTokenChange } from '../api/token';
+import { holdEdit } from './edits';
 
 /** Changes whenever the page must discard its state. */
 export const pageKey = signal(0);
 
 const resetPage = () => void (pageKey.value = pageKey.peek() + 1);
 
-// Another token must not see what the last one loaded. A page with input stays, so that logging in again loses no work.
-token.subscribe(() => {
-  if (!hasInput()) resetPage();
-});
+// Nothing outlives the token that read it. An unsaved edit is held, so that logging in again loses no work.
+onTokenChange(() =>
+  batch(() => {
+    holdEdit();
+    resetPage();
+  }),
+);
 
-// Input can hold secrets too, so nothing survives a logout.
+// A tab that missed a login has no token to change.
 onLogout(resetPage);

@@ -38,7 +38,8 @@ let currentURL = location.href;
 
 /** Shows another page without asking about unsaved changes. */
 export function navigate(url: string, { replace = false } = {}) {
-  history[replace ? 'replaceState' : 'pushState'](null, '', url);
+  if (replace) history.replaceState(history.state, '', url);
+  else history.pushState(null, '', url);
   currentURL = location.href;
   route.value = parse();
   if (replace) return;

@@ -1,4 +1,5 @@
-import { token } from '../api/token';
+import { useLayoutEffect } from 'preact/hooks';
+import { reportTokenLost, token } from '../api/token';
 import { useQuery } from '../api/useQuery';
 import { mayLeave, route } from '../app/router';
 import { settings } from '../app/settings';
@@ -23,7 +24,11 @@ function CurrentToken() {
   const askLocal = route.value.dc !== settings.Datacenter && isUnknownToken(selected.error);
   const local = useQuery<Self>(askLocal ? '/v1/acl/token/self' : null, { poll: 10_000, params: { dc: '' } });
   const { data, error } = askLocal ? local : selected;
-  if (isUnknownToken(error)) return <span class="notice warning">Token expired or deleted</span>;
+  const lost = isUnknownToken(error);
+  useLayoutEffect(() => {
+    if (lost) reportTokenLost();
+  }, [lost]);
+  if (lost) return <span class="notice warning">Token expired or deleted</span>;
   return (
     <>
       <strong title={data?.Description}>{data ? describe(data) : 'Logged in'}</strong>

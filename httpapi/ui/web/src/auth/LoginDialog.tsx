@@ -11,12 +11,12 @@ export function LoginDialog({ failure, onClose }: { failure?: string; onClose: (
   const [secret, setSecret] = useState('');
   const methods = useQuery<{ Name: string; DisplayName: string }[]>('/v1/internal/ui/oidc-auth-methods');
   const { busy, error, run } = useAction();
-  // An OIDC login may finish in another tab.
+  // An OIDC login may finish in another tab, and a logout there must discard a typed secret.
   const [before] = useState(token.peek());
-  const loggedIn = token.value !== '' && token.value !== before;
+  const changed = token.value !== before;
   useEffect(() => {
-    if (loggedIn) onClose();
-  }, [loggedIn, onClose]);
+    if (changed) onClose();
+  }, [changed, onClose]);
   const problem = error?.message ?? failure;
   return (
     <Dialog title="Log in" onClose={onClose}>

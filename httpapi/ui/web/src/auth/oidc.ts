@@ -1,5 +1,7 @@
 import { request } from '../api/client';
+import { token } from '../api/token';
 import { hasInput, route } from '../app/router';
+import { withoutSearches } from '../app/searches';
 import { uiBase } from '../app/settings';
 import { startSession } from './session';
 
@@ -44,7 +46,8 @@ async function redirect(tab: Window, method: string) {
     json: { AuthMethod: method, RedirectURI: redirectURI, ClientNonce: nonce },
   });
   const temporary = tab !== window;
-  const pending: PendingLogin = { method, nonce, dc: route.peek().dc, returnTo: location.pathname + location.search, temporary };
+  const returnTo = token.peek() ? withoutSearches(location.href) : location.href;
+  const pending: PendingLogin = { method, nonce, dc: route.peek().dc, returnTo, temporary };
   tab.sessionStorage.setItem(storageKey, JSON.stringify(pending));
   if (temporary) tab.opener = null; // the provider's page must not be able to navigate this tab
   tab.location.assign(AuthURL);

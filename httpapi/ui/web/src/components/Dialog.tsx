@@ -1,7 +1,7 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { onLogout } from '../api/token';
+import { onLogout, onTokenChange } from '../api/token';
 import { WriteScope, type Scope } from './WriteScope';
 
 /** A modal dialog, open for as long as it is rendered. */
@@ -65,6 +65,7 @@ function cancelConfirmation() {
 
 // After Back or Forward, the action could run in another datacenter.
 addEventListener('popstate', cancelConfirmation);
+onTokenChange(cancelConfirmation);
 onLogout(cancelConfirmation);
 
 export function ConfirmHost() {

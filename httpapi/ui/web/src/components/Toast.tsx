@@ -1,10 +1,10 @@
 import { signal } from '@preact/signals';
-import { onLogout } from '../api/token';
+import { onTokenEnd } from '../api/token';
 
 const message = signal('');
 let timer: number | undefined;
 
-onLogout(() => (message.value = ''));
+onTokenEnd(() => (message.value = ''));
 
 /** Briefly confirms that an action succeeded. */
 export function toast(text: string) {

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { request, withParams } from '../../api/client';
 import { useAction } from '../../api/useAction';
+import { useEdit } from '../../app/edits';
 import { href, navigate, useUnsavedGuard } from '../../app/router';
 import { confirmAction } from '../../components/Dialog';
 import { Form } from '../../components/Form';
@@ -14,7 +15,8 @@ import type { Item } from './types';
 export interface EditorProps<T extends Item> {
   kind: Kind<T>;
   creating: boolean;
-  readOnly: boolean;
+  /** Undefined until it is known. */
+  writable?: boolean;
   onCreated: (item: T) => void;
 }
 
@@ -36,9 +38,13 @@ async function mayOverwrite(path: string, saved: Item, noun: string, scope: Scop
   );
 }
 
-export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly, onCreated }: EditorProps<T> & { initial: T }) {
-  const [saved, setSaved] = useState(initial);
-  const [draft, setDraft] = useState(initial);
+export function ItemEditor<T extends Item>({ kind, initial, creating, writable, onCreated }: EditorProps<T> & { initial: T }) {
+  const readOnly = writable === false;
+  const [stored, setStored] = useState(initial);
+  // Only a writer may see secrets.
+  const [edit, setEdit] = useEdit<{ saved: T; draft: T }>(writable === true);
+  const { saved, draft } = edit ?? { saved: stored, draft: stored };
+  const update = (change: Partial<T>) => setEdit((last) => ({ saved, draft: { ...(last?.draft ?? draft), ...change } }));
   const saving = useAction();
   const deleting = useAction();
   const changed = JSON.stringify(draft) !== JSON.stringify(saved);
@@ -51,8 +57,8 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly, 
     const json = (await kind.prepare?.(draft, creating)) ?? draft;
     if (!creating && !(await mayOverwrite(path, saved, kind.noun, scope))) return;
     const result = await request<T>(path, { method: 'PUT', json });
-    setSaved(result);
-    setDraft((latest) => (latest === draft ? result : latest));
+    setStored(result);
+    setEdit((latest) => (latest && latest !== edit ? { ...latest, saved: result } : undefined));
     toast(`${creating ? 'Created' : 'Saved'} ${kind.noun}`);
     if (creating) onCreated(result);
   }
@@ -100,12 +106,7 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, readOnly, 
       <Card>
         <Form error={saving.error} onSubmit={() => saving.run(save)}>
           <fieldset class="stack acl-fields" disabled={readOnly}>
-            <kind.Fields
-              draft={draft}
-              update={(change) => setDraft((last) => ({ ...last, ...change }))}
-              creating={creating}
-              readOnly={readOnly}
-            />
+            <kind.Fields draft={draft} update={update} creating={creating} readOnly={readOnly} />
           </fieldset>
           <ErrorNotice error={saving.error} />
           {!readOnly && (

@@ -17,10 +17,10 @@ interface Props<T extends Item> {
 
 export function ItemList<T extends Item>({ kind, params, emptyText = kind.purpose }: Props<T>) {
   const query = useQuery<T[]>(`/v1/acl/${kind.plural}`, { params, blocking: true });
-  const inURL = useQueryParam(params ? kind.plural : 'filter');
+  const inURL = useQueryParam('filter');
   const inPage = useState('');
-  // Users paste a secret to find its token, and that must not reach the browser's history.
-  const [search, setSearch] = kind.singular === 'token' ? inPage : inURL;
+  // Users paste a secret to find its token, and that must not reach the browser's history. Related lists share one URL.
+  const [search, setSearch] = kind.singular === 'token' || params ? inPage : inURL;
   const nouns = kind.title.toLowerCase();
   const nameCell = (item: T) => (
     <>

@@ -37,7 +37,7 @@ function KindPages<T extends Item>({ kind, path: [, segment, subpage] }: Section
         creating={creating}
         created={created?.on === route.value ? created.item : undefined}
         onCreated={showCreated}
-        readOnly={writable === false}
+        writable={writable}
       />
     );
   }

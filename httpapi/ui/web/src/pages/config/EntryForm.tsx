@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import type { APIError } from '../../api/client';
 import { useAction } from '../../api/useAction';
+import { useEdit } from '../../app/edits';
 import { href, navigate, useUnsavedGuard } from '../../app/router';
 import { ReadOnlyNotice } from '../../auth/IfAllowed';
 import { useAllowed } from '../../auth/permissions';
@@ -23,7 +24,9 @@ function parse(text: string, base: Entry | null) {
 
 /** Follows the stored entry until the user starts to edit. */
 export function EntryForm({ stored, template }: { stored: Entry | null; template?: Entry }) {
-  const [draft, setDraft] = useState<{ text: string; base: Entry | null }>();
+  // Only a writer may see a private key.
+  const mayRestore = useAllowed([writePermission((stored ?? template)?.Kind ?? '', stored?.Name)]) === true;
+  const [draft, setDraft] = useEdit<{ text: string; base: Entry | null }>(mayRestore);
   const [problem, setProblem] = useState<string>();
   const [change, setChange] = useState<Change>();
   const { run, error } = useAction();

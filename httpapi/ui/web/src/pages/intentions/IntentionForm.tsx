@@ -1,5 +1,5 @@
-import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
+import { useEdit } from '../../app/edits';
 import { href, navigate, useUnsavedGuard } from '../../app/router';
 import { ReadOnlyNotice } from '../../auth/IfAllowed';
 import { useAllowed, type Permission } from '../../auth/permissions';
@@ -21,8 +21,9 @@ const actions: [Action | 'l7', string][] = [
 ];
 
 export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: boolean }) {
-  const [draft, setDraft] = useState(initial);
-  const [saved, setSaved] = useState(initial);
+  const [edit, setEdit] = useEdit<{ saved: Intention; draft: Intention }>();
+  const { saved, draft } = edit ?? { saved: initial, draft: initial };
+  const setDraft = (next: Intention) => setEdit({ saved, draft: next });
   const { run, busy, error } = useAction();
   const permissions = draft.Permissions ?? [newPermission];
   const needs: Permission = isNew ? ['intention', 'write-any'] : ['intention', 'write', initial.DestinationName];
@@ -37,8 +38,7 @@ export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: 
     if (!stays) return navigate(href('intentions'));
     if (isNew) return navigate(href('intentions', slug(intention)), { replace: true });
     const stored = await readIntention(intention);
-    setSaved(stored);
-    setDraft(stored);
+    setEdit({ saved: stored, draft: stored });
   }
   return (
     <Form error={error} onSubmit={() => run(save)}>

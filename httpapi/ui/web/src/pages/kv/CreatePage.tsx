@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
+import { useEdit } from '../../app/edits';
 import { navigate, useUnsavedGuard } from '../../app/router';
 import { confirmAction } from '../../components/Dialog';
 import { Form, TextField } from '../../components/Form';
@@ -14,8 +15,11 @@ import { useSaveShortcut } from './useSaveShortcut';
 import { ValueFields } from './ValueFields';
 
 export function CreatePage({ prefix }: { prefix: string }) {
-  const [name, setName] = useState(prefix);
-  const [draft, setDraft] = useState<Draft>(contentOf());
+  const [edit, setEdit] = useEdit<{ name?: string; draft?: Draft }>();
+  const name = edit?.name ?? prefix;
+  const draft: Draft = edit?.draft ?? contentOf();
+  const setName = (name: string) => setEdit((last) => ({ ...last, name }));
+  const setDraft = (draft: Draft) => setEdit((last) => ({ ...last, draft }));
   const [problem, setProblem] = useState<string>();
   const [note, setNote] = useState('');
   const { run, busy, error } = useAction();

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
+import { useEdit } from '../../app/edits';
 import { useUnsavedGuard } from '../../app/router';
 import { ReadOnlyNotice } from '../../auth/IfAllowed';
 import { useAllowed, type Permission } from '../../auth/permissions';
@@ -17,7 +18,7 @@ import { ValueFields } from './ValueFields';
 
 /** Follows the stored value until the user edits it. After that, only the user can replace the input. */
 export function KeyEditor({ name, entry, refresh }: { name: string; entry: Entry | null; refresh: () => Promise<void> }) {
-  const [edit, setEdit] = useState<{ base: Entry | null; draft: Draft }>();
+  const [edit, setEdit] = useEdit<{ base: Entry | null; draft: Draft }>();
   const [review, setReview] = useState<{ before: Entry | null; after: Content }>();
   const [problem, setProblem] = useState<string>();
   const { run, error } = useAction();

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { useQueryParam } from '../../app/router';
+import { usePrivateSearch } from '../../app/searches';
 import { IfAllowed } from '../../auth/IfAllowed';
 import { Badge } from '../../components/Badge';
 import { Search } from '../../components/Form';
@@ -56,7 +57,7 @@ const detailColumns: (Column<TreeRow> & { field: keyof TreeRow; by: Order['by'] 
 ];
 
 export function KeyTree({ folder }: { folder: string }) {
-  const [text, setText] = useQueryParam('filter');
+  const [text, setText] = usePrivateSearch();
   const [sort, setSort] = useQueryParam('sort');
   const [expanded, setExpanded] = useState<string[]>([]);
   // Consul servers can neither describe nor search keys.

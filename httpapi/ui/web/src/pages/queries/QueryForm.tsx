@@ -1,6 +1,6 @@
-import { useState } from 'preact/hooks';
 import { request, send } from '../../api/client';
 import { useAction } from '../../api/useAction';
+import { useEdit } from '../../app/edits';
 import { href, navigate, useUnsavedGuard } from '../../app/router';
 import { settings } from '../../app/settings';
 import { confirmAction } from '../../components/Dialog';
@@ -63,12 +63,13 @@ function TemplateFields({
 }
 
 export function QueryForm({ initial }: { initial: PreparedQuery }) {
-  const [draft, setDraft] = useState(initial);
+  const [edit, setEdit] = useEdit<{ base: PreparedQuery; draft: PreparedQuery }>();
+  const { base, draft } = edit ?? { base: initial, draft: initial };
   const { run, busy, error } = useAction();
-  const update = (change: Partial<PreparedQuery>) => setDraft({ ...draft, ...change });
-  useUnsavedGuard(JSON.stringify(draft) !== JSON.stringify(initial));
+  const update = (change: Partial<PreparedQuery>) => setEdit({ base, draft: { ...draft, ...change } });
+  useUnsavedGuard(JSON.stringify(draft) !== JSON.stringify(base));
   async function save() {
-    const id = await write(draft, initial);
+    const id = await write(draft, base);
     if (!id) return;
     toast('Prepared query saved');
     navigate(href('queries', id));
@@ -105,7 +106,7 @@ export function QueryForm({ initial }: { initial: PreparedQuery }) {
       <ServiceFields value={draft.Service} onChange={(Service) => update({ Service })} />
       {(settings.ACLs || initial.Token) && (
         <Card title="ACL token">
-          <TokenFields stored={initial.Token} value={draft.Token} onChange={(Token) => update({ Token })} />
+          <TokenFields stored={base.Token} value={draft.Token} onChange={(Token) => update({ Token })} />
         </Card>
       )}
       <ErrorNotice error={error} />

@@ -10,7 +10,7 @@ const choices: [string, string][] = [
 
 /** Chooses the query's token without displaying the stored one. */
 export function TokenFields({ stored, value, onChange }: { stored: string; value: string; onChange: (token: string) => void }) {
-  const [choice, setChoice] = useState(stored ? 'keep' : 'caller');
+  const [choice, setChoice] = useState(!value ? 'caller' : value === stored ? 'keep' : 'new');
   function choose(next: string) {
     setChoice(next);
     onChange(next === 'keep' ? stored : '');

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { request, send } from '../../api/client';
 import { useAction } from '../../api/useAction';
+import { useEdit } from '../../app/edits';
 import { Dialog } from '../../components/Dialog';
 import { Form, Select, TextField } from '../../components/Form';
 import { ErrorNotice } from '../../components/States';
@@ -17,14 +18,32 @@ interface Props {
   onClose: () => void;
 }
 
+interface Draft {
+  /** The quota as it was when the dialog opened. */
+  quota?: Quota;
+  name: string;
+  description: string;
+  mode: Quota['Mode'];
+  kind: Kind;
+  subjects: Partial<Record<Kind, string>>;
+  inputs: Partial<Record<Limit, string>>;
+}
+
+const draftOf = ({ quota, kind, subject }: Pick<Props, 'quota' | 'kind' | 'subject'>): Draft => ({
+  quota,
+  name: quota?.Name ?? '',
+  description: quota?.Description ?? '',
+  mode: quota?.Mode ?? 'enforce',
+  kind,
+  subjects: { [kind]: subject },
+  inputs: {},
+});
+
 export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
-  const [quota] = useState(initial.quota); // a refresh of the list must not change the form
-  const [name, setName] = useState(quota?.Name ?? '');
-  const [description, setDescription] = useState(quota?.Description ?? '');
-  const [mode, setMode] = useState(quota?.Mode ?? 'enforce');
-  const [kind, setKind] = useState(initial.kind);
-  const [subjects, setSubjects] = useState<Partial<Record<Kind, string>>>({ [initial.kind]: initial.subject });
-  const [inputs, setInputs] = useState<Partial<Record<Limit, string>>>({});
+  const [opened] = useState(() => draftOf(initial)); // a refresh of the list must not change the form
+  const [edit, setEdit] = useEdit<Draft>();
+  const { quota, name, description, mode, kind, subjects, inputs } = edit ?? opened;
+  const update = (change: Partial<Draft>) => setEdit((last) => ({ ...(last ?? opened), ...change }));
   const { run, busy, error } = useAction();
   const { label, field, all, limits: shown } = kinds[kind];
   const inputOf = (limit: Limit) => inputs[limit] ?? formatLimit(limit, quota?.[limit]);
@@ -43,14 +62,16 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
   return (
     <Dialog scope="datacenter" title={quota ? `Edit quota ${quota.Name}` : 'Create quota'} onClose={onClose}>
       <Form error={error} onSubmit={() => run(save)}>
-        {!quota && <TextField label="Name" refusal={/^A quota named/} required value={name} onChange={setName} />}
-        <TextField label="Description" exact value={description} onChange={setDescription} />
+        {!quota && (
+          <TextField label="Name" refusal={/^A quota named/} required value={name} onChange={(name) => update({ name })} />
+        )}
+        <TextField label="Description" exact value={description} onChange={(description) => update({ description })} />
         <div class="quota-fields">
           <Select
             label="Applies to"
             value={kind}
             options={Object.entries(kinds).map(([value, { title }]) => [value as Kind, title])}
-            onChange={setKind}
+            onChange={(kind) => update({ kind })}
           />
           <Select
             label="Mode"
@@ -59,7 +80,7 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
               ['enforce', 'Enforce'],
               ['report', 'Report only'],
             ]}
-            onChange={setMode}
+            onChange={(mode) => update({ mode })}
           />
         </div>
         <TextField
@@ -67,7 +88,7 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
           refusal={new RegExp(field)}
           placeholder={all}
           value={subjects[kind] ?? ''}
-          onChange={(text) => setSubjects({ ...subjects, [kind]: text })}
+          onChange={(text) => update({ subjects: { ...subjects, [kind]: text } })}
         />
         <div class="quota-fields">
           {shown.map((limit) => (
@@ -78,7 +99,7 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
               placeholder="No limit"
               hint={limit === 'MaxBytes' ? 'Such as 512 KiB or 10 MiB.' : undefined}
               value={inputOf(limit)}
-              onChange={(text) => setInputs({ ...inputs, [limit]: text })}
+              onChange={(text) => update({ inputs: { ...inputs, [limit]: text } })}
             />
           ))}
         </div>
