@@ -1,9 +1,6 @@
 package state
 
-import (
-	"iter"
-	"slices"
-)
+import "iter"
 
 // A keyCount is what a Distinct index holds in place of a row.
 type keyCount struct {
@@ -16,9 +13,7 @@ func (t *Table[T]) recount(tx *Tx, nth int, before, after []string) {
 	for _, key := range after {
 		t.record(tx, nth, key)
 	}
-	if slices.Equal(before, after) {
-		return
-	}
+	before, after = withoutCommonEnds(before, after)
 	slot := t.slot(tx) + nth
 	for _, key := range after {
 		addCount(tx, slot, key, 1)
@@ -27,6 +22,17 @@ func (t *Table[T]) recount(tx *Tx, nth int, before, after []string) {
 		t.record(tx, nth, key)
 		addCount(tx, slot, key, -1)
 	}
+}
+
+// withoutCommonEnds drops the keys with which both lists start, and those with which both end.
+func withoutCommonEnds(a, b []string) (_, _ []string) {
+	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	return a, b
 }
 
 func addCount(tx *Tx, slot int, key string, rows int) {

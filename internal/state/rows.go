@@ -125,6 +125,9 @@ func (t *Table[T]) put(tx *Tx, row *T, replace func(e *edit, slot int, key strin
 		write(row)
 		return
 	}
+	if t.derive != nil {
+		t.derive(row)
+	}
 	t.reindex(tx, key, replace(e, slot, key, row), row)
 }
 

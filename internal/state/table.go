@@ -34,7 +34,8 @@ type Table[T any] struct {
 	id        int // see idForName
 	key       func(row *T) string
 	secondary []Index[T]
-	tracked   uint64 // bit n is set if the nth index has a journal
+	tracked   uint64       // bit n is set if the nth index has a journal
+	derive    func(row *T) // see Derive; may be nil
 }
 
 // An Index finds rows by a key that is computed from the row.
@@ -56,6 +57,13 @@ func NewTable[T any](name string, key func(row *T) string, secondary ...Index[T]
 		panic(fmt.Sprintf("table %s: *%T does not implement Row", name, *new(T)))
 	}
 	return &Table[T]{name: name, id: idForName(name), key: key, secondary: secondary}
+}
+
+// Derive makes the table call derive for each row that is inserted or restored, before it is indexed or visible. derive sets fields
+// that follow from the stored ones and are not encoded. Call it in the table's declaration.
+func (t *Table[T]) Derive(derive func(row *T)) *Table[T] {
+	t.derive = derive
+	return t
 }
 
 // One adapts a single-key function for Index.Keys. A row with an empty key is not indexed.
