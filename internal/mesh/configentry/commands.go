@@ -34,6 +34,7 @@ func (p *Put) Apply(tx *state.Tx) (any, error) {
 	case p.conflicts(old), p.Missing && old != nil:
 		return false, nil
 	}
+	e.deriveOutline() // once for the check and the table
 	if err := (&entryView{tx: tx, put: &e, version0: p.Version == 0}).checkConsistency(&e); err != nil {
 		return nil, err
 	}

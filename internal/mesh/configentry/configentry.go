@@ -22,6 +22,8 @@ type Entry struct {
 	Hash        uint64   // of the kind, name and content
 	CreateIndex uint64
 	ModifyIndex uint64
+
+	derived *outline // set in stored service-intentions entries; read it with outline
 }
 
 // MarshalJSON returns the HTTP API's representation: the content's fields together with the common ones.
@@ -107,7 +109,7 @@ var Entries = state.NewTable("config-entries", (*Entry).Key,
 	state.Index[Entry]{Name: "destinations", Keys: state.One((*Entry).destinationKey), Unique: true},
 	state.Index[Entry]{Name: "sources", Keys: (*Entry).sourceKeys, Distinct: true},
 	state.Index[Entry]{Name: "intention-ids", Keys: (*Entry).idKeys},
-).Track("id")
+).Track("id").Derive((*Entry).deriveOutline)
 
 // Key returns the entry's key in the table.
 func (e *Entry) Key() string { return key(e.Kind, e.Name) }

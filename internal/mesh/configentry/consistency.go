@@ -74,6 +74,11 @@ func (s *entryView) protocol(service string) string {
 	if d := content[ServiceSettings](s, ServiceDefaults, service); d != nil && (d.Protocol != "" || s.consulRule == noInheritedProtocol) {
 		return cmp.Or(d.Protocol, "tcp")
 	}
+	return s.globalProtocol()
+}
+
+// globalProtocol returns the protocol from proxy-defaults, and otherwise "tcp".
+func (s *entryView) globalProtocol() string {
 	if s.defaultProtocol == "" {
 		s.defaultProtocol = "tcp"
 		if d := content[ProxySettings](s, ProxyDefaults, globalName); d != nil {
@@ -127,7 +132,9 @@ func (s *entryView) affected(changed *Entry) (services []string, gateways []*Ent
 	if changed.Kind == ProxyDefaults {
 		for _, kind := range []string{ServiceRouter, ServiceSplitter, ServiceResolver, ServiceIntentions} {
 			for e := range Entries.Prefix(s.tx, "id", state.Key(kind)) {
-				services = append(services, e.Name)
+				if kind != ServiceIntentions || e.outline().hasL7 { // L4 intentions fit every protocol
+					services = append(services, e.Name)
+				}
 			}
 		}
 		for e := range Entries.Prefix(s.tx, "id", state.Key(IngressGateway)) {
@@ -182,15 +189,11 @@ func (s *entryView) checkIngress(e *Entry) error {
 
 // checkIntentions checks that a service with L7 intentions has an L7 protocol.
 func (s *entryView) checkIntentions(service string) error {
-	t := read[Intentions](s, ServiceIntentions, service)
-	if t == nil {
+	if !s.find(ServiceIntentions, service).outline().hasL7 {
 		return nil
 	}
-	p := s.protocol(service)
-	for _, source := range t.Sources {
-		if len(source.Permissions) > 0 && !IsL7(p) {
-			return errNotL7(service, p)
-		}
+	if p := s.protocol(service); !IsL7(p) {
+		return errNotL7(service, p)
 	}
 	return nil
 }

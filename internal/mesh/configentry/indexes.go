@@ -31,24 +31,13 @@ func (e *Entry) destinationKey() string {
 	return state.FoldKey(e.Name)
 }
 
-// sources returns the sources of a service-intentions entry, and nil for other kinds.
-func (e *Entry) sources() []*Source {
-	if e.Kind != ServiceIntentions {
-		return nil
-	}
-	c, err := e.Content()
-	if err != nil {
-		return nil
-	}
-	return slices.DeleteFunc(c.(*Intentions).Sources, func(s *Source) bool { return s == nil })
-}
-
 // sourceKeys indexes each intention with a local source as Key(source, action, lower-case destination). An L7 intention counts as
 // Allow, because it can allow some requests.
 func (e *Entry) sourceKeys() (keys []string) {
-	for _, s := range e.sources() {
-		if s.Peer == "" {
-			keys = append(keys, state.Key(s.Name, actionOf(s.Action == Allow || len(s.Permissions) > 0), strings.ToLower(e.Name)))
+	destination := strings.ToLower(e.Name)
+	for _, s := range e.outline().sources {
+		if s.peer == "" {
+			keys = append(keys, state.Key(s.name, actionOf(s.allows), destination))
 		}
 	}
 	return keys
@@ -63,8 +52,8 @@ func actionOf(allow bool) string {
 
 // idKeys indexes an entry by the IDs of its intentions. Those that were not created through the legacy API have the ID "".
 func (e *Entry) idKeys() (keys []string) {
-	for _, s := range e.sources() {
-		keys = append(keys, state.Key(s.LegacyID))
+	for _, s := range e.outline().sources {
+		keys = append(keys, state.Key(s.id))
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)

@@ -99,8 +99,47 @@ func intentionsOf(e *Entry) ([]*Intention, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all []*Intention
-	content := c.(*Intentions)
+	return e.intentions(c.(*Intentions)), nil
+}
+
+// intentionsAt is intentionsOf for the sources at some positions. It decodes no others.
+func intentionsAt(e *Entry, positions ...int) ([]*Intention, error) {
+	content, err := e.outline().decode(positions)
+	if err != nil {
+		return nil, err
+	}
+	return e.intentions(content), nil
+}
+
+// intentionAt returns the intention at a position of an entry, or nil if the entry is nil or the position is -1.
+func intentionAt(e *Entry, at int) (*Intention, error) {
+	if e == nil || at < 0 {
+		return nil, nil
+	}
+	all, err := intentionsAt(e, at)
+	if err != nil {
+		return nil, err
+	}
+	return all[0], nil
+}
+
+// A selector lists some intentions of an entry, which may be nil.
+type selector func(*Entry) ([]*Intention, error)
+
+// fromSource selects the intentions that match a local source service.
+func fromSource(service string) selector {
+	return func(e *Entry) ([]*Intention, error) {
+		o := e.outline()
+		positions := o.positions(service, "")
+		if service != wildcard {
+			positions = append(positions, o.positions(wildcard, "")...)
+		}
+		return intentionsAt(e, positions...)
+	}
+}
+
+// intentions converts the sources of content, which is all or part of the entry's.
+func (e *Entry) intentions(content *Intentions) (all []*Intention) {
 	for _, s := range content.Sources {
 		i := e.intention(s)
 		i.JWT = content.JWT
@@ -109,24 +148,21 @@ func intentionsOf(e *Entry) ([]*Intention, error) {
 		}
 		all = append(all, i)
 	}
-	return all, nil
+	return all
 }
 
 // matchDestination lists the intentions that match a destination service, in evaluation order.
 func matchDestination(tx *state.Tx, service string) ([]*Intention, error) {
-	matches, err := intentionsOf(Find(tx, ServiceIntentions, service))
-	if err != nil {
-		return nil, err
+	return collect(entriesFor(tx, service), intentionsOf)
+}
+
+// entriesFor returns the entries whose intentions match a destination service. Missing ones are nil.
+func entriesFor(tx *state.Tx, destination string) iter.Seq[*Entry] {
+	entries := []*Entry{Find(tx, ServiceIntentions, destination)}
+	if destination != wildcard {
+		entries = append(entries, Find(tx, ServiceIntentions, wildcard))
 	}
-	if service != wildcard {
-		wild, err := intentionsOf(Find(tx, ServiceIntentions, wildcard))
-		if err != nil {
-			return nil, err
-		}
-		matches = append(matches, wild...)
-	}
-	slices.SortFunc(matches, comparePrecedence)
-	return matches, nil
+	return slices.Values(entries)
 }
 
 // matchSource lists the intentions that match a local source service, in evaluation order.
@@ -138,44 +174,34 @@ func matchSource(tx *state.Tx, service string) ([]*Intention, error) {
 	for _, destination := range lowerUnique(destinations) {
 		entries = append(entries, Find(each, ServiceIntentions, destination))
 	}
-	return collect(slices.Values(entries), func(i *Intention) bool {
-		return i.SourcePeer == "" && (i.SourceName == wildcard || i.SourceName == service)
-	})
+	return collect(slices.Values(entries), fromSource(service))
 }
 
-// collect lists the intentions of the entries that match accepts, in evaluation order.
-func collect(entries iter.Seq[*Entry], match func(*Intention) bool) ([]*Intention, error) {
+// collect lists the selected intentions of the entries, in evaluation order.
+func collect(entries iter.Seq[*Entry], selected selector) ([]*Intention, error) {
 	var all []*Intention
 	for e := range entries {
-		intentions, err := intentionsOf(e)
+		intentions, err := selected(e)
 		if err != nil {
 			return nil, err
 		}
-		for _, i := range intentions {
-			if match(i) {
-				all = append(all, i)
-			}
-		}
+		all = append(all, intentions...)
 	}
 	slices.SortFunc(all, comparePrecedence)
 	return all, nil
 }
 
 // byID returns the entry that holds the intention with this ID, or nil, and the intention's position in its sources.
-func byID(tx *state.Tx, id string) (*Entry, int, error) {
+func byID(tx *state.Tx, id string) (*Entry, int) {
 	for e := range Entries.Each(tx, "intention-ids", state.Key(id)) {
 		if !strings.Contains(e.Text, id) { // Apply has never found an ID that JSON escapes
 			continue
 		}
-		all, err := intentionsOf(e)
-		if err != nil {
-			return nil, 0, err
-		}
-		if at := slices.IndexFunc(all, func(i *Intention) bool { return i.ID == id }); at >= 0 {
-			return e, at, nil
+		if at := e.outline().positionOfID(id); at >= 0 {
+			return e, at
 		}
 	}
-	return nil, 0, nil
+	return nil, 0
 }
 
 // storedID returns an intention ID from a request in lower case, unless it is stored as spelled. Apply compares IDs exactly.
@@ -184,7 +210,7 @@ func storedID(tx *state.Tx, id string) string {
 	if lower == id {
 		return id
 	}
-	if e, _, err := byID(tx, id); err != nil || e != nil { // the caller's own lookup reports the error
+	if e, _ := byID(tx, id); e != nil {
 		return id
 	}
 	return lower
@@ -192,21 +218,17 @@ func storedID(tx *state.Tx, id string) string {
 
 // findExact returns the intention between two services, or nil.
 func findExact(tx *state.Tx, source, peer, destination string) (*Intention, error) {
-	all, err := intentionsOf(Find(tx, ServiceIntentions, destination))
-	if err != nil {
-		return nil, err
+	e := Find(tx, ServiceIntentions, destination)
+	o := e.outline()
+	if o.err != nil {
+		return nil, o.err
 	}
-	for _, i := range all {
-		if i.SourceName == source && i.SourcePeer == peer {
-			return i, nil
-		}
-	}
-	return nil, nil
+	return intentionAt(e, o.position(source, peer))
 }
 
-// rulesFor returns the connection rules of a destination.
-func rulesFor(tx *state.Tx, destination string, defaultAllow bool) (Rules, error) {
-	all, err := matchDestination(tx, destination)
+// rulesFor returns the connection rules that the selected intentions of a destination make.
+func rulesFor(tx *state.Tx, destination string, selected selector, defaultAllow bool) (Rules, error) {
+	all, err := collect(entriesFor(tx, destination), selected)
 	if err != nil {
 		return nil, err
 	}

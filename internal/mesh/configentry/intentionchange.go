@@ -89,10 +89,8 @@ const (
 // find returns the entry to change, which may be nil, and the position of the source in it, or -1.
 func (c *ChangeIntention) find(tx *state.Tx, source *Source) (*Entry, int, error) {
 	if c.Verb == UpdateIntention || c.Verb == DeleteIntention && c.ID != "" {
-		e, at, err := byID(tx, c.ID)
+		e, at := byID(tx, c.ID)
 		switch {
-		case err != nil:
-			return nil, 0, err
 		case e == nil && c.Verb == DeleteIntention:
 			return nil, 0, invalidf(noSuchToDelete, c.ID)
 		case e == nil:
@@ -101,19 +99,16 @@ func (c *ChangeIntention) find(tx *state.Tx, source *Source) (*Entry, int, error
 		return e, at, nil
 	}
 	e := Find(tx, ServiceIntentions, c.Destination)
-	all, err := intentionsOf(e)
-	if err != nil {
-		return nil, 0, err
+	o := e.outline()
+	switch {
+	case o.err != nil:
+		return nil, 0, o.err
+	case c.Verb != CreateIntention:
+		return e, o.position(source.Name, source.Peer), nil
+	case o.positionOfID("") >= 0:
+		return nil, 0, invalidf("cannot use legacy intention API to edit intentions with a destination of %q after editing them via a service-intentions config entry", e.Name)
 	}
-	if c.Verb == CreateIntention {
-		for _, i := range all {
-			if i.ID == "" {
-				return nil, 0, invalidf("cannot use legacy intention API to edit intentions with a destination of %q after editing them via a service-intentions config entry", e.Name)
-			}
-		}
-		return e, -1, nil
-	}
-	return e, slices.IndexFunc(all, func(i *Intention) bool { return i.SourceName == source.Name && i.SourcePeer == source.Peer }), nil
+	return e, -1, nil
 }
 
 // setSource replaces the source at a position, or appends s if the position is -1.
