@@ -36,14 +36,14 @@ func (s *Set) Apply(tx *state.Tx) (any, error) {
 func (q *Query) checkPreconditions(tx *state.Tx) error {
 	if q.Name != "" {
 		if other := Queries.First(tx, "name", state.FoldKey(q.Name)); other != nil && other.ID != q.ID {
-			return commandErrorf("name '%s' aliases an existing query name", q.Name)
+			return commandErrorf("name '%s' aliases an existing query name: query %s has it", q.Name, other.ID)
 		}
 		if validateID(q.Name) == nil && Queries.Get(tx, q.Name) != nil {
 			return commandErrorf("Name: %q is the ID of another query; choose a different name", q.Name)
 		}
 	} else if q.isTemplate() {
 		if other := Queries.First(tx, "template", state.FoldKey("")); other != nil && other.ID != q.ID {
-			return commandErrorf("Name: a template with an empty name already exists; only one is allowed")
+			return commandErrorf("Name: a template with an empty name already exists; only one is allowed, and it is query %s", other.ID)
 		}
 	}
 	if q.Session != "" && session.Find(tx, q.Session) == nil {

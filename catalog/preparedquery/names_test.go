@@ -34,11 +34,11 @@ func TestNamesAreUnique(t *testing.T) {
 		query Query
 		want  string
 	}{
-		{Query{Name: "FIRST", Service: web}, "name 'FIRST' aliases an existing query name"},
+		{Query{Name: "FIRST", Service: web}, "name 'FIRST' aliases an existing query name: query " + first},
 		{Query{Name: "first", Template: prefix, Service: web}, "name 'first' aliases an existing query name"},
 		{Query{ID: second, Name: "First", Service: web}, "name 'First' aliases an existing query name"},
 		{Query{Name: first, Service: web}, "Name: \"" + first + "\" is the ID of another query"},
-		{Query{Template: prefix, Service: web}, "Name: a template with an empty name already exists; only one is allowed"},
+		{Query{Template: prefix, Service: web}, "Name: a template with an empty name already exists; only one is allowed, and it is query "},
 		{Query{ID: second, Template: prefix, Service: web}, "Name: a template with an empty name already exists; only one is allowed"},
 		{Query{Name: "third", Session: "none", Service: web}, `invalid session "none"`},
 	} {

@@ -20,12 +20,12 @@ type Create struct {
 func (c *Create) Apply(tx *state.Tx) (any, error) {
 	s := c.Session
 	if !catalog.HasNode(tx, s.Node) {
-		return nil, errMissingNode
+		return nil, errMissingNode(s.Node)
 	}
 	for id := range s.allChecks() {
 		switch check := catalog.FindCheck(tx, s.Node, id); {
 		case check == nil:
-			return nil, commandErrorf("Missing check '%s' registration", id)
+			return nil, commandErrorf("Missing check '%s' registration on node %q", id, s.Node)
 		case check.Status == catalog.Critical && !check.FollowsSession(s.Name):
 			return nil, commandErrorf("Check '%s' is in %s state", id, check.Status)
 		}

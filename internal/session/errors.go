@@ -21,7 +21,9 @@ func commandErrorf(format string, args ...any) error {
 // ErrMissing is returned for a lock operation without a session ID.
 var ErrMissing = commandErrorf("missing session")
 
-var errMissingNode = commandErrorf("Missing node registration")
+func errMissingNode(node string) error {
+	return commandErrorf("Missing node registration: node %.256q is not in the catalog", node)
+}
 
 // wrapCommandError gives a commandError its RPC code, and returns other errors unchanged.
 // It adds no prefix, because Patroni recognizes a lost session by a response that starts with "invalid session".

@@ -116,10 +116,10 @@ func TestCreateRejectsInvalidSessions(t *testing.T) {
 		want string
 	}{
 		{"no node", session.Session{}, "Must provide Node"},
-		{"unknown node", session.Session{Node: "n2"}, "Missing node registration"},
-		{"unknown check", session.Session{Node: "n1", NodeChecks: []string{"none"}}, "Missing check 'none' registration"},
-		{"unknown old check", session.Session{Node: "n1", Checks: []string{"none"}}, "Missing check 'none' registration"},
-		{"unknown service check", session.Session{Node: "n1", ServiceChecks: []session.ServiceCheck{{ID: "none"}}}, "Missing check 'none' registration"},
+		{"unknown node", session.Session{Node: "n2"}, `Missing node registration: node "n2" is not in the catalog`},
+		{"unknown check", session.Session{Node: "n1", NodeChecks: []string{"none"}}, `Missing check 'none' registration on node "n1"`},
+		{"unknown old check", session.Session{Node: "n1", Checks: []string{"none"}}, `Missing check 'none' registration on node "n1"`},
+		{"unknown service check", session.Session{Node: "n1", ServiceChecks: []session.ServiceCheck{{ID: "none"}}}, `Missing check 'none' registration on node "n1"`},
 		{"critical check", session.Session{Node: "n1", Checks: []string{"bad"}}, "Check 'bad' is in critical state"},
 		{"behaviour", session.Session{Node: "n1", Behavior: "odd"}, "Invalid Behavior setting 'odd'"},
 		{"short TTL", session.Session{Node: "n1", TTL: "9999ms"}, "Invalid Session TTL '9999000000', must be between [10s=24h0m0s]"},

@@ -1,17 +1,15 @@
 package txn
 
 import (
-	"errors"
 	"fmt"
 
 	"lictor/catalog"
 )
 
-// Errors for a write that refers to a missing row.
-var (
-	errMissingNode    = errors.New("Missing node registration")
-	errMissingService = errors.New("Missing service registration")
-)
+// errMissingNode is the error for a write to a node that does not exist.
+func errMissingNode(node string) error {
+	return fmt.Errorf("Missing node registration: node %.256q is not in the catalog", node)
+}
 
 // casFails reports whether a check-and-set fails. An expected index of 0 requires that the row does not exist.
 func casFails(exists bool, current, expected uint64) bool {
@@ -86,7 +84,7 @@ func (r *runner) applyService(op *ServiceOp) error {
 	}
 	node := catalog.FindNode(r.tx, op.Node)
 	if node == nil {
-		return errMissingNode
+		return errMissingNode(op.Node)
 	}
 	r.results = append(r.results, Result{Service: catalog.PutInstance(r.tx, node.Node, &op.Service)})
 	return nil
@@ -126,10 +124,10 @@ func (r *runner) applyCheck(op *CheckOp) error {
 func (r *runner) putCheck(c *catalog.Check) error {
 	node := catalog.FindNode(r.tx, c.Node)
 	if node == nil {
-		return errMissingNode
+		return errMissingNode(c.Node)
 	}
 	if c.ServiceID != "" && catalog.FindInstance(r.tx, node.Node, c.ServiceID) == nil {
-		return errMissingService
+		return fmt.Errorf("Missing service registration: node %q has no service with ID %.256q", node.Node, c.ServiceID)
 	}
 	r.results = append(r.results, Result{Check: catalog.PutCheck(r.tx, node.Node, c)})
 	return nil

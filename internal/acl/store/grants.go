@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -49,12 +50,32 @@ type missingLink struct{ error }
 
 func (m missingLink) Unwrap() error { return m.error }
 
+// nameLinks gives the links that have only an ID the names that they have in old, for the error about a deleted policy or role.
+func (g *Grants) nameLinks(old Grants) {
+	g.Policies = withNames(g.Policies, old.Policies)
+	g.Roles = withNames(g.Roles, old.Roles)
+}
+
+func withNames(links, old []Link) []Link {
+	names := map[string]string{}
+	for _, l := range old {
+		names[l.ID] = l.Name
+	}
+	links = slices.Clone(links)
+	for i, l := range links {
+		links[i].Name = cmp.Or(l.Name, names[strings.ToLower(l.ID)])
+	}
+	return links
+}
+
 // resolveLinks fills in IDs and names and removes duplicates.
 func resolveLinks(links []Link, kind string, find func(Link) (Link, bool)) ([]Link, error) {
 	var out []Link
 	for _, l := range links {
 		found, ok := find(l)
 		switch {
+		case !ok && l.ID != "" && l.Name != "":
+			return nil, missingLink{errorf("No such ACL %s with ID %q: the %[1]s %.128[3]q may have been deleted; remove it, or link it by name", kind, l.ID, l.Name)}
 		case !ok && l.ID != "":
 			return nil, missingLink{errorf("No such ACL %s with ID %q", kind, l.ID)}
 		case !ok:
