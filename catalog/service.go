@@ -203,7 +203,7 @@ var (
 	errMissingNode    = rpc.Errorf(rpc.Internal, "Must provide node")
 	errMissingAddress = rpc.Errorf(rpc.Internal, "Must provide address if SkipNodeUpdate is not set")
 	errMissingService = rpc.Errorf(rpc.Internal, "Must provide service name (Service.Service)")
-	errNoCheckID      = rpc.Errorf(rpc.Internal, "failed inserting check: object missing primary index")
+	errNoCheckID      = rpc.Errorf(rpc.Internal, "failed inserting check: a check needs a CheckID or a Name")
 	errOnlyServiceID  = rpc.Errorf(rpc.Internal, "Must provide service name (Service.Service) when service ID is provided")
 	errServiceAddress = rpc.Errorf(rpc.Internal, "Invalid service address")
 	errPeerDeregister = rpc.Errorf(rpc.Internal, "cannot deregister requests with PeerName in them")

@@ -184,7 +184,7 @@ func TestInvalidRegistrations(t *testing.T) {
 		{Register{Node: "n", Address: "a", PeerName: "p"}, "cannot register requests with PeerName in them"},
 		{Register{Node: "n", Address: "a", Service: &Instance{Service: "s", PeerName: "p"}}, "cannot register requests with PeerName in them"},
 		{Register{Node: "n", Address: "a", Check: &Check{CheckID: "c", PeerName: "p"}}, "cannot register requests with PeerName in them"},
-		{Register{Node: "n", Address: "a", Check: &Check{}}, "failed inserting check: object missing primary index"},
+		{Register{Node: "n", Address: "a", Check: &Check{}}, "failed inserting check: a check needs a CheckID or a Name"},
 		{Register{Node: "n", Address: "a", Check: &Check{Node: "m", CheckID: "c"}}, "Node 'm' for check 'c' doesn't match register request node 'n'"},
 		{Register{Node: "n", Address: "a", Checks: []*Check{nil}}, "A check may not be null"},
 	} {

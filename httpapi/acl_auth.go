@@ -152,7 +152,7 @@ func (h authHandler) oidcCallback(_ http.ResponseWriter, r *http.Request) (any, 
 func callUnauthenticated[In, Out any](s *Server, r *http.Request, method rpc.Method[In, Out]) (any, error) {
 	var in In
 	if err := newBodyDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(&in); err != nil {
-		return nil, badRequest("Failed to decode request body: " + decodeErrorText(err))
+		return nil, badRequest("Failed to decode request body: " + err.Error())
 	}
 	return method.Call(r.Context(), s.Caller, rpc.Header{Datacenter: rpcHeader(r).Datacenter}, &in)
 }

@@ -25,7 +25,7 @@ func (h aclHandler) authorize(_ http.ResponseWriter, r *http.Request) (any, erro
 	}
 	var requested []authorization
 	if err := newBodyDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(&requested); err != nil {
-		return nil, badRequest("Failed to decode request body: " + decodeErrorText(err))
+		return nil, badRequest("Failed to decode request body: " + err.Error())
 	}
 	if len(requested) > maxAuthorizations {
 		return nil, rpc.Errorf(rpc.Invalid, "Refusing to process more than %d authorizations at once", maxAuthorizations)

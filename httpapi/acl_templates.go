@@ -62,7 +62,7 @@ func (h aclHandler) templatePreview(_ http.ResponseWriter, r *http.Request) (any
 // decodeLenient decodes a JSON body and ignores unknown fields.
 func decodeLenient(r *http.Request, into any) error {
 	if err := newBodyDecoder(http.MaxBytesReader(nil, r.Body, maxBody)).Decode(into); err != nil {
-		return badRequest("Request decode failed: " + decodeErrorText(err))
+		return badRequest("Request decode failed: " + err.Error())
 	}
 	return nil
 }

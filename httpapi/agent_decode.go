@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/decoding"
 )
 
 // decodeService decodes the body of /v1/agent/service/register. readOnly has the read-only fields that were sent, by normalized key.
@@ -46,26 +47,30 @@ func decodeDefinition(r *http.Request, body any, t reflect.Type) (map[string]any
 	if err := decodeWith(newRegistrationDecoder, r, &raw); err != nil {
 		return nil, err
 	}
-	tree := json.NewDecoder(bytes.NewReader(raw))
-	tree.UseNumber()
-	var value any
-	if err := tree.Decode(&value); err != nil {
-		return nil, badRequest("Request decode failed: " + err.Error())
-	}
-	if value == nil {
-		return nil, nil
-	}
-	renamed, err := json.Marshal(renameKeys(value, t))
+	var sent map[string]any
+	err := decoding.UnmarshalWith(func(text []byte, into any) (err error) {
+		sent, err = unmarshalDefinition(text, into, t)
+		return err
+	}, raw, body)
 	if err != nil {
 		return nil, badRequest("Request decode failed: " + err.Error())
 	}
-	strict := json.NewDecoder(bytes.NewReader(renamed))
-	strict.DisallowUnknownFields()
-	if err := strict.Decode(body); err != nil {
-		return nil, badRequest("Request decode failed: " + decodeErrorText(err))
-	}
-	sent, _ := value.(map[string]any)
 	return sent, nil
+}
+
+func unmarshalDefinition(text []byte, into any, t reflect.Type) (sent map[string]any, _ error) {
+	tree := json.NewDecoder(bytes.NewReader(text))
+	tree.UseNumber()
+	var value any
+	if err := tree.Decode(&value); err != nil {
+		return nil, err
+	}
+	renamed, err := json.Marshal(renameKeys(value, t))
+	if err != nil {
+		return nil, err
+	}
+	sent, _ = value.(map[string]any)
+	return sent, decoding.Strict(renamed, into)
 }
 
 // keyAliases maps lower-case JSON keys to field names, by type. An empty name means that the key is ignored.

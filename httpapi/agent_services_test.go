@@ -381,7 +381,7 @@ func TestInvalidServiceBodies(t *testing.T) {
 		`{"Name":"x","Service":{"Port":1}}`:  `Request decode failed: json: unknown field "Service"`,
 		`{"Service":"x"}`:                    "Missing service name",
 		`{"Name":"x","Namespace":"a"}`:       `Request decode failed: json: unknown field "Namespace"`,
-		`{"Name":"x","Check":{"TTL":"abc"}}`: `Request decode failed: invalid duration "abc": use a number with the unit ms, s, m or h, such as 90s or 720h`,
+		`{"Name":"x","Check":{"TTL":"abc"}}`: `Request decode failed: invalid value in Check.TTL: invalid duration "abc": use a number with the unit ms, s, m or h, such as 90s or 720h`,
 		`{"Name":"x","Check":{"Name":"c"}}`:  "Invalid check: TTL must be > 0 for TTL checks",
 		`{"Name":"x","Address":"::"}`:        "Invalid service address",
 		`{"Name":"x","Connect":{"SidecarService":{"ID":"y"}}}`:                   "Invalid SidecarService: sidecar service ID can not be specified",

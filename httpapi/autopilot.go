@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/decoding"
 	"lictor/internal/state"
 	"lictor/raftstore/autopilot"
 )
@@ -31,7 +32,7 @@ func (h operatorHandler) autopilotConfigure(_ http.ResponseWriter, r *http.Reque
 	if q := parameters(r); q.Has("cas") {
 		var err error
 		if args.Index, err = strconv.ParseUint(q.Get("cas"), 10, 64); err != nil {
-			return nil, badRequest("Error parsing cas value: " + err.Error())
+			return nil, badRequest("Error parsing cas value: " + decoding.Mismatch[uint64](q.Get("cas")).Error())
 		}
 		args.CAS = true
 	}
@@ -44,13 +45,13 @@ func decodeAutopilotConfig(r *http.Request, into *autopilot.Config) error {
 	err := newBodyDecoder(limited).Decode(&body)
 	if err == nil {
 		var durations struct{ LastContactThreshold, ServerStabilizationTime nonEmptyDuration }
-		err = cmp.Or(unmarshalStrict(body, into), json.Unmarshal(body, &durations))
+		err = cmp.Or(decoding.UnmarshalStrict(body, into), decoding.Unmarshal(body, &durations))
 	}
 	switch {
 	case err != nil && limited.N <= 0:
 		return bodyTooLarge()
 	case err != nil:
-		return badRequest("Error parsing autopilot config: " + decodeErrorText(err))
+		return badRequest("Error parsing autopilot config: " + err.Error())
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	aclstore "lictor/internal/acl/store"
 )
 
-// Request bodies that have no domain type. They are aliases because the name of a defined type would appear in decoding errors.
+// Request bodies that have no domain type. The reference shows the fields of an alias in place.
 type (
 	bootstrapRequest  = struct{ BootstrapSecret string }
 	agentToken        = struct{ Token string }
@@ -32,7 +32,7 @@ type (
 	}
 )
 
-// Response bodies that have no domain type. The reference shows the fields of an alias in place.
+// Response bodies that have no domain type.
 type (
 	createdID      = struct{ ID string }
 	intentionCheck = struct{ Allowed bool }

@@ -201,9 +201,9 @@ func TestCatalogErrors(t *testing.T) {
 	}{
 		{"PUT", "/v1/catalog/register", `{bad`, 400, "Request decode failed: invalid character 'b' looking for beginning of object key string"},
 		{"PUT", "/v1/catalog/register", ``, 400, "Request decode failed: EOF"},
-		{"PUT", "/v1/catalog/register", `[]`, 400, "Request decode failed: unexpected JSON array in the body: expected an object"},
+		{"PUT", "/v1/catalog/register", `[]`, 400, "Request decode failed: unexpected JSON array: expected an object"},
 		{"PUT", "/v1/catalog/register", `{"Unknown": 1}`, 400, `Request decode failed: json: unknown field "Unknown"`},
-		{"PUT", "/v1/catalog/register", `{"Service": {"Port": "80"}}`, 400, "Request decode failed: unexpected JSON string in Service.Port: expected a whole number of 64 bits"},
+		{"PUT", "/v1/catalog/register", `{"Service": {"Port": "80"}}`, 400, "Request decode failed: unexpected JSON string in Service.Port: expected a whole number"},
 		{"PUT", "/v1/catalog/register", `{"Service": 1}`, 400, "Request decode failed: unexpected JSON number in Service: expected an object"},
 		{"PUT", "/v1/catalog/register", `{"Node": "n", "Address": "a", "Datacenter": "dc9"}`, 500, "No path to datacenter"},
 		{"PUT", "/v1/catalog/register", `{"Node": "n", "Address": "a", "Datacenter": "dc9", "Check": {"Name": "c", "Definition": {"HTTP": "http://h/", "Own": 1}}}`, 500, "No path to datacenter"},

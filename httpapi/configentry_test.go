@@ -42,8 +42,8 @@ func TestConfigEntries(t *testing.T) {
 		status             int
 		text               string
 	}{
-		{"PUT", "/v1/config", `[]`, 400, "Request decoding failed: unexpected JSON array in the body: expected an object"},
-		{"PUT", "/v1/config", `"x"`, 400, "Request decoding failed: unexpected JSON string in the body: expected an object"},
+		{"PUT", "/v1/config", `[]`, 400, "Request decoding failed: unexpected JSON array: expected an object"},
+		{"PUT", "/v1/config", `"x"`, 400, "Request decoding failed: unexpected JSON string: expected an object"},
 		{"PUT", "/v1/config", `{"Kind": "service-defaults", "Name": "web"}`, 200, "true"},
 		{"GET", "/v1/config/service-defaults", ``, 200, `[{"Kind":"service-defaults","Name":"web",`},
 		{"GET", "/v1/config/service-defaults/web", ``, 200, `{"Kind":"service-defaults","Name":"web",`},

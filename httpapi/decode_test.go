@@ -107,7 +107,6 @@ func TestPrettyDoesNotExpandDeepStoredData(t *testing.T) {
 	}
 }
 
-// The releases of encoding/json differ in how much of a nested field's path they report.
 func TestWrongTypeNamesNestedField(t *testing.T) {
 	check := func(status int, text, want string) {
 		t.Helper()
@@ -117,10 +116,12 @@ func TestWrongTypeNamesNestedField(t *testing.T) {
 		}
 	}
 	w := doRequest(newAgentServer(newFakeRegistry()), put, "/v1/agent/service/register", `{"Name":"x","Meta":{"a":1}}`)
-	check(w.Code, w.Body.String(), `number in Meta(\.a)?: expected a string`)
+	check(w.Code, w.Body.String(), `number in Meta\.a: expected a string`)
+	w = doRequest(newAgentServer(newFakeRegistry()), put, "/v1/agent/service/register", `{"checks": [{}, {"tls_skip_verify": "no"}]}`)
+	check(w.Code, w.Body.String(), `string in checks\[1\]\.tls_skip_verify: expected true or false`)
 
 	status, _, text := newCatalogServer(t, acl.AllowAll()).do(put, "/v1/catalog/register", `{"Check": {"Definition": []}}`)
-	check(status, text, `array in (Check\.)?Definition: expected an object`)
+	check(status, text, `array in Check\.Definition: expected an object`)
 }
 
 // The scenario of package apidoc sends the refused bodies to every route.

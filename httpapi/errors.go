@@ -7,6 +7,7 @@ import (
 
 	"lictor/httpapi/eventstream"
 	"lictor/internal/foundation/reason"
+	"lictor/internal/foundation/timeouts"
 	"lictor/internal/rpc"
 )
 
@@ -57,5 +58,5 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 		eventstream.Retry(w, r, status, err)
 		return
 	}
-	writeText(w, status, err.Error())
+	writeText(w, status, timeouts.Reword(err.Error()))
 }

@@ -82,7 +82,7 @@ func TestFilterHealthEntry(t *testing.T) {
 		{`Checks not contains x`, `Invalid match operator "Not In" for selector "Checks"`},
 		{`Node.Node is empty`, `Invalid match operator "Is Empty" for selector "Node.Node"`},
 		{`Service.Port matches 8`, `Invalid match operator "Matches" for selector "Service.Port"`},
-		{`Service.Port == 1.5`, `Failed to coerce value "1.5" for selector "Service.Port": strconv.ParseInt: parsing "1.5": invalid syntax`},
+		{`Service.Port == 1.5`, `Failed to coerce value "1.5" for selector "Service.Port": expected a whole number`},
 		{`Node.Node matches "("`, "Failed to compile regular expression \"(\": error parsing regexp: missing closing ): `(`"},
 	})
 }
@@ -90,7 +90,7 @@ func TestFilterHealthEntry(t *testing.T) {
 func TestFilterOtherRowTypes(t *testing.T) {
 	checkFilters[Member](t, `{"Port": 8301, "Tags": {"role": "consul"}}`, [][2]string{
 		{`Port == 8301 and Tags.role == consul`, "true"},
-		{`Port == 70000`, `Failed to coerce value "70000" for selector "Port": strconv.ParseUint: parsing "70000": value out of range`},
+		{`Port == 70000`, `Failed to coerce value "70000" for selector "Port": expected a whole number from 0 to 65535`},
 	})
 	checkFilters[*AgentService](t, `{"Service": "web"}`, [][2]string{
 		{`Proxy.Upstreams is empty`, "true"},

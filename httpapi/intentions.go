@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/decoding"
 	"lictor/internal/mesh/configentry"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
@@ -28,13 +29,13 @@ func decodeIntention(r *http.Request) (*configentry.Intention, error) {
 	var tenancy configentry.IntentionTenancy
 	err := newRuleDecoder(limited).Decode(&body)
 	if err == nil {
-		err = cmp.Or(json.Unmarshal(body, i), json.Unmarshal(body, &tenancy))
+		err = cmp.Or(decoding.Unmarshal(body, i), decoding.Unmarshal(body, &tenancy))
 	}
 	switch {
 	case err != nil && limited.N <= 0:
 		return nil, bodyTooLarge()
 	case err != nil:
-		return nil, fmt.Errorf("Failed to decode request body: %s", decodeErrorText(err))
+		return nil, fmt.Errorf("Failed to decode request body: %w", err)
 	}
 	tenancy.SourceNS, tenancy.DestinationNS = "", "" // checked by configentry.Legacy, or replaced by those in the URL
 	if err := tenancy.Validate(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"lictor/gossip"
+	"lictor/internal/foundation/decoding"
 )
 
 // keyringHandler serves the gossip keyring at /v1/operator/keyring.
@@ -65,7 +66,7 @@ func parseKeyringOptions(args *gossip.KeyringRequest, q url.Values) error {
 	if text := q.Get("relay-factor"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil {
-			return badRequest("Error parsing relay factor: " + err.Error())
+			return badRequest("Error parsing relay factor: " + decoding.Mismatch[int](text).Error())
 		}
 		if n < 0 || n > gossip.MaxRelayFactor {
 			return badRequest("Invalid relay-factor: Relay factor must be in range: [0, " + strconv.Itoa(gossip.MaxRelayFactor) + "]")
@@ -75,7 +76,7 @@ func parseKeyringOptions(args *gossip.KeyringRequest, q url.Values) error {
 	if text := q.Get("local-only"); text != "" {
 		local, err := strconv.ParseBool(text)
 		if err != nil {
-			return badRequest("Error parsing local-only: " + err.Error())
+			return badRequest("Error parsing local-only: " + decoding.Mismatch[bool](text).Error())
 		}
 		if local && args.Operation != gossip.ListKeys {
 			return badRequest("Invalid use of local-only: local-only can only be set for list requests")

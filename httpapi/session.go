@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/decoding"
 	"lictor/internal/session"
 	"lictor/internal/view"
 )
@@ -56,7 +57,7 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	limited := &io.LimitedReader{R: r.Body, N: maxBody + 1}
 	err := newRegistrationDecoder(limited).Decode(&body)
 	if err == nil {
-		err = json.Unmarshal(body, &fields)
+		err = decoding.Unmarshal(body, &fields)
 	}
 	switch {
 	case err != nil && limited.N <= 0:
@@ -64,7 +65,7 @@ func decodeSession(r *http.Request, into *session.Session) error {
 	case errors.Is(err, io.EOF): // no body
 		return nil
 	case err != nil:
-		return badRequest("Request decode failed: " + strings.Replace(decodeErrorText(err), " in Alias.", " in ", 1))
+		return badRequest("Request decode failed: " + err.Error())
 	}
 	if fields.LockDelay != nil {
 		into.LockDelay = time.Duration(*fields.LockDelay)

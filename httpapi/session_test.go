@@ -108,10 +108,10 @@ func TestSessionResponses(t *testing.T) {
 		want               string
 	}{
 		{"PUT", "/v1/session/create", `{"TTL": 10}`, 400, "Request decode failed: unexpected JSON number in TTL: expected a string"},
-		{"PUT", "/v1/session/create", `{"LockDelay": "x"}`, 400, `Request decode failed: invalid duration "x": use a number with the unit ms, s, m or h, such as 90s or 720h`},
-		{"PUT", "/v1/session/create", `{"LockDelay": ""}`, 400, `Request decode failed: invalid duration ""`},
+		{"PUT", "/v1/session/create", `{"LockDelay": "x"}`, 400, `Request decode failed: invalid value in LockDelay: invalid duration "x": use a number with the unit ms, s, m or h, such as 90s or 720h`},
+		{"PUT", "/v1/session/create", `{"LockDelay": ""}`, 400, `Request decode failed: invalid value in LockDelay: invalid duration ""`},
 		{"PUT", "/v1/session/create", `{"TTL": "1s"}`, 500, "Invalid Session TTL '1000000000', must be between [10s=24h0m0s]"},
-		{"PUT", "/v1/session/create", `{"Node": "n2"}`, 500, "Missing node registration"},
+		{"PUT", "/v1/session/create", `{"Node": "n2"}`, 500, `Missing node registration: node "n2" is not in the catalog`},
 		{"PUT", "/v1/session/destroy/", ``, 400, "Missing session"},
 		{"PUT", "/v1/session/destroy/none", ``, 200, "true"},
 		{"PUT", "/v1/session/renew/none", ``, 404, "Session id 'none' not found"},
@@ -143,8 +143,8 @@ func TestTransactionResponses(t *testing.T) {
 	}{
 		{``, 400, "Failed to parse body: EOF"},
 		{`{bad`, 400, "Failed to parse body: invalid character 'b' looking for beginning of object key string"},
-		{`{}`, 400, "Failed to parse body: unexpected JSON object in the body: expected an array"},
-		{`[{"KV":{"Verb":"set","Key":"v","Value":"not base64!"}}]`, 400, "Failed to parse body: a value is not base64"},
+		{`{}`, 400, "Failed to parse body: unexpected JSON object: expected an array"},
+		{`[{"KV":{"Verb":"set","Key":"v","Value":"not base64!"}}]`, 400, "Failed to parse body: invalid value in [0].KV.Value: expected a base64 string"},
 		{`[` + many + `]`, 413, "Transaction contains too many operations (129 > 128)"},
 		{`[{"KV":{"Verb":"set","Key":"k","Value":"dg=="}}]`, 200,
 			`{"Results":[{"KV":{"LockIndex":0,"Key":"k","Flags":0,"Value":null,"CreateIndex":11,"ModifyIndex":11}}],"Errors":null}`},

@@ -2,10 +2,10 @@ package httpapi
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/decoding"
 	"lictor/internal/txn"
 )
 
@@ -25,7 +25,7 @@ func applyDurationAliases(body []byte, ops txn.Ops) error {
 			Check struct{ Definition durationAliases }
 		}
 	}
-	if err := json.Unmarshal(body, &elements); err != nil {
+	if err := decoding.Unmarshal(body, &elements); err != nil {
 		return err
 	}
 	for i, op := range ops {

@@ -111,12 +111,14 @@ func extractDeprecated(root *value) (renamed *value, warnings []deprecation) {
 	for i, f := range root.fields { // definitions stay in file order, because the last one with an ID wins
 		if name := strings.ToLower(f.name); name == "service" || name == "check" {
 			root.fields[i].name = name + "s"
+			f.value.writtenKey = name
 		}
 	}
 	for _, row := range renames() {
 		found := root.extract(row.from)
 		for _, f := range found {
 			f.value.wrap(row.to)
+			f.value.writtenKey = row.from
 			renamed.fields = append(renamed.fields, nest(row.to, f.value))
 			if key, ok := impliedKeys()[row.from]; ok && f.value.kind != nullKind {
 				renamed.fields = append(renamed.fields, nest(key, &value{kind: boolKind, line: f.line, flag: true}))

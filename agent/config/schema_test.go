@@ -51,16 +51,7 @@ func asJSON(key, kind string) string {
 		"map[string][]string": `{"a": ["b"]}`, "map[string]ServiceAddress": `{"a": {"address": "b", "port": 1}}`,
 		"[]map[string]interface{}": `[{"a": 1}]`, "map[string]AuditSink": `{"a": {"type": "file"}}`, "time.Time": `"2025-01-02T15:04:05Z"`,
 	}
-	text := samples[kind]
-	parts := strings.Split(key, ".")
-	for _, part := range slices.Backward(parts) {
-		name, list := strings.CutSuffix(part, "[]")
-		if list {
-			text = "[" + text + "]"
-		}
-		text = `{"` + name + `": ` + text + `}`
-	}
-	return text
+	return withValue(key, samples[kind])
 }
 
 // keys returns all keys of the schema, including those of objects.

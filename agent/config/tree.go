@@ -27,6 +27,8 @@ type value struct {
 	flag   bool     // for a bool
 	list   []*value // for a list
 	fields []field  // for an object, in file order; HCL blocks may repeat a name
+
+	writtenKey string // the key in the source, if the value is decoded under another one
 }
 
 // A field is one key of an object.

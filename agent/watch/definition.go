@@ -131,7 +131,7 @@ func (p *paramReader) readStrings(name string, to *[]string) {
 			*to = append(*to, text)
 		}
 	default:
-		p.fail("Expecting %s to be a string or []string", name)
+		p.fail("Expecting %s to be a string or a list of strings", name)
 	}
 }
 

@@ -60,7 +60,7 @@ func validateID(id string) error {
 		return fmt.Errorf(`UUID should have maximum of 4 "-"; got %d`, n)
 	}
 	if _, err := hex.DecodeString(strings.ReplaceAll(id, "-", "")); err != nil {
-		return fmt.Errorf("Invalid UUID: %w", err)
+		return errors.New("Invalid UUID: it may contain only hexadecimal digits and dashes")
 	}
 	return nil
 }
@@ -68,7 +68,7 @@ func validateID(id string) error {
 // checkID is validateID with Consul's error text for a failed lookup.
 func checkID(id string) error {
 	if err := validateID(id); err != nil {
-		return rpc.Errorf(rpc.Internal, "failed prepared query lookup: index error: %v", err)
+		return rpc.Errorf(rpc.Internal, "failed prepared query lookup: %v", err)
 	}
 	return nil
 }

@@ -1,12 +1,13 @@
 package auth
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
 	"strconv"
 	"strings"
+
+	"lictor/internal/foundation/decoding"
 )
 
 // DecodeConfig decodes the configuration of an auth method into a struct. Unknown fields are an error.
@@ -18,9 +19,10 @@ func DecodeConfig(text []byte, into any) error {
 	if err := checkUnsupportedKeys(text); err != nil {
 		return err
 	}
-	d := json.NewDecoder(bytes.NewReader(coerceStrings(text, reflect.TypeOf(into).Elem())))
-	d.DisallowUnknownFields()
-	if err := d.Decode(into); err != nil {
+	unmarshal := func(text []byte, into any) error {
+		return decoding.Strict(coerceStrings(text, reflect.TypeOf(into).Elem()), into)
+	}
+	if err := decoding.UnmarshalWith(unmarshal, text, into); err != nil {
 		return fmt.Errorf("error decoding config: %w", err)
 	}
 	return nil

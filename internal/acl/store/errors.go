@@ -19,7 +19,7 @@ func errNoMethod(name string) error {
 }
 
 func errLookup(kind string) error {
-	return errorf("failed acl %s lookup: index error: UUID must be 36 characters", kind)
+	return errorf("failed acl %s lookup: UUID must be 36 characters: give the whole ID", kind)
 }
 
 // errorf returns an error that the HTTP API reports with status 500, as Consul does.

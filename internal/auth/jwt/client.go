@@ -4,13 +4,13 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"time"
 
+	"lictor/internal/foundation/decoding"
 	"lictor/internal/foundation/sys/httptransport"
 )
 
@@ -72,7 +72,7 @@ func (c *Client) Do(r *http.Request, result any) error {
 	if resp.StatusCode/100 != 2 {
 		return fmt.Errorf("%s returned %s", r.URL.Host, resp.Status)
 	}
-	if err := json.Unmarshal(body, result); err != nil {
+	if err := decoding.Unmarshal(body, result); err != nil {
 		return fmt.Errorf("%s returned unexpected JSON: %w", r.URL.Host, err)
 	}
 	return nil

@@ -33,7 +33,7 @@ func (k *Checker) mapClaims(claims map[string]any) (*Claims, error) {
 		}
 		text, ok := claimString(value)
 		if !ok {
-			return nil, fmt.Errorf("error converting claim '%s' to string from unknown type %T", claim, value)
+			return nil, fmt.Errorf("error converting claim '%s' to string: it is a list or an object; map a list with ListClaimMappings", claim)
 		}
 		mapped.Value[name] = text
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 
+	"lictor/internal/foundation/decoding"
 	"lictor/internal/foundation/textfile"
 )
 
@@ -27,12 +28,12 @@ func isJSON(text []byte) bool {
 	return false
 }
 
-// decodeJSON is json.Unmarshal for text that standardize can repair. A syntax error names its line.
+// decodeJSON is decoding.Unmarshal for text that standardize can repair. A syntax error names its line.
 func decodeJSON(text []byte, into any) error {
 	if !json.Valid(text) {
 		text = repairEnd(standardize(text))
 	}
-	err := json.Unmarshal(text, into)
+	err := decoding.Unmarshal(text, into)
 	if line := textfile.SyntaxErrorLine(text, err); line > 0 {
 		return fmt.Errorf("%w (line %d)", err, line)
 	}

@@ -5,14 +5,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+
+	"lictor/internal/foundation/decoding"
 )
 
-// ParseJSON is json.Unmarshal with the line number in its error, if text has several lines. It refuses invalid UTF-8.
+// ParseJSON is decoding.Unmarshal with the line number in its error, if text has several lines. It refuses invalid UTF-8.
 func ParseJSON(text []byte, into any) error {
 	if err := CheckUTF8(text); err != nil {
 		return err
 	}
-	err := json.Unmarshal(text, into)
+	err := decoding.Unmarshal(text, into)
 	if line := SyntaxErrorLine(text, err); line > 0 && bytes.Contains(bytes.TrimSpace(text), []byte("\n")) {
 		return fmt.Errorf("%w (line %d)", err, line)
 	}

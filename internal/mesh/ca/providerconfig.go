@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 
+	"lictor/internal/foundation/decoding"
 	"lictor/internal/mesh/ca/vault"
 )
 
@@ -101,7 +102,7 @@ func storedVaultConfig(s *Settings, a *Authority) (vault.Config, error) {
 // parseVaultKeys splits a Config in JSON into the keys of all providers and those of Vault.
 func parseVaultKeys(text string) (common map[string]any, config vault.Config, err error) {
 	if text != "" {
-		if err := json.Unmarshal([]byte(text), &common); err != nil {
+		if err := decoding.Unmarshal([]byte(text), &common); err != nil {
 			return nil, config, fmt.Errorf("Config: %w", err)
 		}
 	}

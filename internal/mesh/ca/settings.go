@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"lictor/internal/acl"
+	"lictor/internal/foundation/decoding"
 	"lictor/internal/foundation/duration"
 	"lictor/internal/mesh/ca/vault"
 	"lictor/internal/rpc"
@@ -222,7 +224,7 @@ func parseConfig(text string) (*providerConfig, error) {
 	f := defaultConfig()
 	fields := map[string]json.RawMessage{}
 	if text != "" && text != "null" {
-		if err := json.Unmarshal([]byte(text), &fields); err != nil {
+		if err := decoding.Unmarshal([]byte(text), &fields); err != nil {
 			return nil, fmt.Errorf("Config: %w", err)
 		}
 	}
@@ -239,25 +241,25 @@ func parseConfig(text string) (*providerConfig, error) {
 		case "rootcertttl":
 			f.RootTTL, err = parseTTL(value)
 		case "csrmaxpersecond":
-			if err = json.Unmarshal(unquoted(value), &f.SignRate); f.SignRate == 0 {
+			if err = parseNumber(value, &f.SignRate); f.SignRate == 0 {
 				f.SignRate = unlimited
 			}
 		case "csrmaxconcurrent":
-			err = json.Unmarshal(unquoted(value), &f.Signers)
+			err = parseNumber(value, &f.Signers)
 		case "privatekeytype":
-			err = json.Unmarshal(value, &f.spec.kind)
+			err = decoding.Unmarshal(value, &f.spec.kind)
 		case "privatekeybits":
-			err = json.Unmarshal(unquoted(value), &f.spec.bits)
+			err = parseNumber(value, &f.spec.bits)
 		case "teststate":
-			err = json.Unmarshal(value, &f.State)
+			err = decoding.Unmarshal(value, &f.State)
 		case "token", "authmethod": // Vault's credentials
 			delete(fields, name)
 		case "privatekey":
 			delete(fields, name)
-			err = json.Unmarshal(value, &f.key)
+			err = decoding.Unmarshal(value, &f.key)
 		case "rootcert":
 			delete(fields, name)
-			err = json.Unmarshal(value, &f.cert)
+			err = decoding.Unmarshal(value, &f.cert)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("Config.%s: %w", name, err)
@@ -293,15 +295,23 @@ func parseConfig(text string) (*providerConfig, error) {
 	return f, nil
 }
 
-// unquoted strips the quotes from a number that was written as a string.
-func unquoted(value json.RawMessage) json.RawMessage { return bytes.Trim(value, `"`) }
+// parseNumber parses a number, which may be written as a string.
+func parseNumber[T any](value json.RawMessage, into *T) error {
+	text := bytes.Trim(value, `"`)
+	if json.Unmarshal(text, into) != nil {
+		return decoding.Mismatch[T](string(text))
+	}
+	return nil
+}
 
 // parseTTL parses a duration string such as "72h", or a number of nanoseconds.
 func parseTTL(value json.RawMessage) (time.Duration, error) {
 	if !bytes.HasPrefix(value, []byte(`"`)) {
 		var n float64
-		err := json.Unmarshal(value, &n)
-		return time.Duration(n), err
+		if json.Unmarshal(value, &n) != nil {
+			return 0, errors.New("expected " + decoding.Duration)
+		}
+		return time.Duration(n), nil
 	}
 	var text string
 	if err := json.Unmarshal(value, &text); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"lictor/catalog"
+	"lictor/internal/foundation/decoding"
 	"lictor/internal/foundation/inputlimit"
 	"lictor/internal/foundation/shorten"
 	"lictor/internal/snapshot/consulsnap"
@@ -59,14 +60,25 @@ func pathPart(key string) string {
 }
 
 func (d *decoder) mismatch(at, want string, v any) {
-	d.typeErrors.addf("'%s' expected %s, got '%s'", at, want, typeName(v))
+	d.typeErrors.addf("'%s' expected %s, got %s", at, want, describeValue(v))
 }
 
-func typeName(v any) string {
-	if v == nil {
-		return "null"
+// describeValue names the type of a raw value. It does not quote the value, which may be a secret in the wrong place.
+func describeValue(v any) string {
+	if _, isNumber := v.(json.Number); isNumber {
+		return "a number"
 	}
-	return reflect.TypeOf(v).String()
+	switch reflect.ValueOf(v).Kind() {
+	case reflect.Slice:
+		return "a list or a block"
+	case reflect.Map:
+		return "a map"
+	case reflect.String:
+		return "a string"
+	case reflect.Bool:
+		return "a boolean"
+	}
+	return "a number"
 }
 
 func fold(name string) string { return strings.ToLower(strings.ReplaceAll(name, "_", "")) }
@@ -123,7 +135,7 @@ func (d *decoder) value(v any, dst reflect.Value, at string) {
 	case timeType:
 		t, err := time.Parse(time.RFC3339Nano, fmt.Sprint(v))
 		if err != nil {
-			d.typeErrors.addf("error decoding '%s': %v", at, err)
+			d.typeErrors.addf("error decoding '%s': expected %s", at, decoding.Time)
 			return
 		}
 		dst.Set(reflect.ValueOf(t))
@@ -260,7 +272,7 @@ func (d *decoder) duration(v any, dst reflect.Value, at string) {
 	case float64, int, int64, uint64, json.Number:
 		d.scalar(v, dst, at)
 	default:
-		d.mismatch(at, "a duration", v)
+		d.mismatch(at, decoding.Duration, v)
 	}
 }
 
@@ -283,7 +295,7 @@ func (d *decoder) scalar(v any, dst reflect.Value, at string) {
 		ok = false
 	}
 	if !ok {
-		d.mismatch(at, "type '"+dst.Type().String()+"'", v)
+		d.mismatch(at, decoding.Expected(dst.Type(), ""), v)
 		return
 	}
 	var err error
@@ -315,7 +327,7 @@ func (d *decoder) scalar(v any, dst reflect.Value, at string) {
 		}
 	}
 	if err != nil {
-		d.typeErrors.addf("cannot parse '%s' as %s: %v", at, dst.Kind(), err)
+		d.typeErrors.addf("cannot parse '%s': expected %s, not %.64q", at, decoding.Expected(dst.Type(), text), text)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"lictor/catalog"
 	"lictor/cmd/lictor/cli"
 	"lictor/internal/apiclient"
+	"lictor/internal/foundation/decoding"
 )
 
 // service is a proxy's registration with central configuration merged in.
@@ -130,7 +131,7 @@ func parseOptions(config map[string]any, warnf func(format string, args ...any))
 	for _, key := range slices.Sorted(maps.Keys(config)) {
 		next := o
 		text, err := json.Marshal(map[string]any{key: config[key]})
-		switch err = errors.Join(err, json.Unmarshal(text, &next)); {
+		switch err = errors.Join(err, decoding.Unmarshal(text, &next)); {
 		case err == nil:
 			o = next
 		case strings.Contains(strings.ToLower(key), "_json"):
