@@ -20,7 +20,7 @@ import (
 func Parse(fs *flag.FlagSet, args []string) ([]string, error) {
 	fs.SetOutput(io.Discard)
 	fs.Usage = func() {}
-	restore := explainDurations(fs)
+	restore := explainValues(fs)
 	defer restore()
 	err := fs.Parse(args)
 	for err == nil && takeBoolWord(fs, args) {
@@ -28,40 +28,9 @@ func Parse(fs *flag.FlagSet, args []string) ([]string, error) {
 		err = fs.Parse(args)
 	}
 	if err != nil && !errors.Is(err, flag.ErrHelp) {
-		return nil, Usagef("%s", err)
+		return nil, flagError(fs, err)
 	}
 	return fs.Args(), err
-}
-
-// explainedDuration is a duration flag of the flag package, whose own error is only "parse error".
-type explainedDuration struct{ flag.Value }
-
-// Set implements flag.Value.
-func (d explainedDuration) Set(s string) error {
-	if _, err := duration.Parse(s); err != nil {
-		return err
-	}
-	return d.Value.Set(s)
-}
-
-// explainDurations wraps the duration flags until restore is called. The help needs their original type.
-func explainDurations(fs *flag.FlagSet) (restore func()) {
-	original := map[*flag.Flag]flag.Value{}
-	fs.VisitAll(func(f *flag.Flag) {
-		getter, ok := f.Value.(flag.Getter)
-		if !ok {
-			return
-		}
-		if _, ok := getter.Get().(time.Duration); ok {
-			original[f] = f.Value
-			f.Value = explainedDuration{f.Value}
-		}
-	})
-	return func() {
-		for f, value := range original {
-			f.Value = value
-		}
-	}
 }
 
 // BoolWord is a boolean flag whose value may also be the next argument: -name, -name=true or -name true. Empty means false.
@@ -76,10 +45,11 @@ func (b *BoolWord) IsBoolFlag() bool { return true }
 // Set implements flag.Value.
 func (b *BoolWord) Set(s string) error {
 	v, err := strconv.ParseBool(cmp.Or(s, "false"))
-	if err == nil {
-		*b = BoolWord(v)
+	if err != nil {
+		return expected[bool](s)
 	}
-	return err
+	*b = BoolWord(v)
+	return nil
 }
 
 // takeBoolWord reports whether parsing args stopped at the value of a boolWord flag, and sets the flag if so.
@@ -149,6 +119,9 @@ func (v optionalValue[T]) String() string {
 // Set implements flag.Value.
 func (v optionalValue[T]) Set(s string) error {
 	value, err := v.read(s)
+	if errors.As(err, new(*strconv.NumError)) {
+		return expected[T](s)
+	}
 	if err == nil {
 		*v.to = Optional[T]{value, true}
 	}

@@ -57,18 +57,24 @@ func TestFlagErrors(t *testing.T) {
 		{"-ttl=30d", `invalid value "30d" for flag -ttl: invalid duration "30d": use a number with the unit ms, s, m or h, such as 90s or 720h`},
 		{"-meta==v", `invalid value "=v" for flag -meta: "=v" is not of the form key=value`},
 		{"-nonsense", "flag provided but not defined: -nonsense"},
+		{"-count=many", `invalid value "many" for flag -count: expected a whole number`},
+		{"-index=-1", `invalid value "-1" for flag -index: expected a whole number that is not negative`},
+		{"-yes=sure", `invalid boolean value "sure" for -yes: expected true or false`},
 		{"-text", "flag needs an argument: -text"},
 	} {
 		var d Optional[time.Duration]
 		var s Optional[string]
-		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		fs := flag.NewFlagSet("kv put", flag.ContinueOnError)
+		fs.Int("count", 0, "")
+		fs.Bool("yes", false, "")
+		fs.Var(Uint64Value(new(Optional[uint64])), "index", "")
 		fs.Var(DurationValue(&d), "span", "")
 		fs.Duration("ttl", 0, "")
 		fs.Var(StringValue(&s), "text", "")
 		fs.Var(Pairs{}, "meta", "")
 		_, err := Parse(fs, strings.Fields(c.line))
 		var f *ExitError
-		if !errors.As(err, &f) || !f.usage || err.Error() != c.want {
+		if !errors.As(err, &f) || f.usage || err.Error() != c.want+"\nRun 'lictor kv put -help' to list the flags" {
 			t.Errorf("%s: %v", c.line, err)
 		}
 	}
