@@ -17,6 +17,7 @@ import (
 func literalDeniesNote() Note {
 	return Note{ID: "literal-denies", Area: acls, When: Before, Risk: Exposure, Blocking: true, applies: hasLiteralRestrictions,
 		Text: "If a deny of a policy or an intention, or a `read` below a wider `write`, looks like a pattern but stays literal, it may protect nothing. " +
+			"The same holds for a deny of a header value with white space around it. " +
 			"Rewrite the rule as the check says. It stays stored, but other changes to that policy's rules, and new rules of this kind, are refused."}
 }
 
@@ -24,7 +25,8 @@ func prefixPatternsNote() Note {
 	return Note{ID: "prefix-patterns", Area: agents, When: Before, Risk: Exposure, Blocking: true, applies: configuresPatterns,
 		Text: "If a blocked endpoint, an exclusion of `kv_replication` or a rule of `prefix_filter` ends in `*`, it now covers that prefix. " +
 			"So does a blocked endpoint without its first slash. " +
-			"The agent does not start with any other `*` in an endpoint or exclusion, or with a pattern in the deny of a bootstrap intention. " +
+			"The agent does not start with any other `*` in an endpoint or exclusion, " +
+			"or with a pattern, or white space around a header value, in the deny of a bootstrap intention. " +
 			"Write the prefixes, and **delete the copies of keys that were meant to be excluded,** because they stay."}
 }
 

@@ -77,6 +77,30 @@ func TestDenyWithARegularExpressionIsAccepted(t *testing.T) {
 	}
 }
 
+func TestDenyOfAHeaderValueThatNoRequestHasIsRefusedUnlessStored(t *testing.T) {
+	for condition, refused := range map[string]bool{
+		`"Exact":"prod "`:               true,
+		`"Exact":"\tprod"`:              true,
+		`"Prefix":" prod"`:              true,
+		`"Suffix":"prod "`:              true,
+		`"Prefix":"Bearer "`:            false,
+		`"Suffix":" prod"`:              false,
+		`"Contains":" prod "`:           false,
+		`"Exact":"prod ","Invert":true`: false,
+	} {
+		s := newService(t)
+		s.mustWrite(t, webHTTP)
+		text := entryJSON(ServiceIntentions, denyOf(`"Header":[{"Name":"x-env",`+condition+`}]`))
+		if got := s.write(t, text); strings.HasSuffix(got, `write "prod"`) != refused {
+			t.Errorf("%s: got %q, want refused = %v", condition, got, refused)
+		}
+		if err := s.replay(t, text); err != nil {
+			t.Fatalf("%s from the log: %v", condition, err)
+		}
+		s.mustWrite(t, text)
+	}
+}
+
 func TestShadowedDenies(t *testing.T) {
 	for _, c := range []struct {
 		allow, deny HTTPPermission
