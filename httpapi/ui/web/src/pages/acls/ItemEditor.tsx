@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { request, withParams } from '../../api/client';
+import { sameFields } from '../../api/sameFields';
 import { useAction } from '../../api/useAction';
 import { useEdit } from '../../app/edits';
 import { href, navigate, useUnsavedGuard } from '../../app/router';
@@ -24,11 +25,12 @@ export interface EditorProps<T extends Item> {
 const version = (item: Item) => item.Hash ?? item.ModifyIndex;
 
 /** The ACL API has no check-and-set, so this compares versions just before the write. */
-async function mayOverwrite(path: string, saved: Item, noun: string, scope: Scope) {
+async function mayOverwrite(path: string, { saved, next }: { saved: Item; next: Item }, noun: string, scope: Scope) {
   const current = await readItem<Item>(path);
   if (!current) throw new Error(`This ${noun} was deleted, or is not replicated to this datacenter.`);
   return (
     version(current) === version(saved) ||
+    sameFields(current, next) ||
     confirmAction({
       title: `This ${noun} changed after you opened it`,
       detail: 'Saving discards the other change. To see it, cancel and reload the page.',
@@ -55,7 +57,7 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, writable, 
 
   async function save() {
     const json = (await kind.prepare?.(draft, creating)) ?? draft;
-    if (!creating && !(await mayOverwrite(path, saved, kind.noun, scope))) return;
+    if (!creating && !(await mayOverwrite(path, { saved, next: json }, kind.noun, scope))) return;
     const result = await request<T>(path, { method: 'PUT', json });
     setStored(result);
     setEdit((latest) => (latest && latest !== edit ? { ...latest, saved: result } : undefined));

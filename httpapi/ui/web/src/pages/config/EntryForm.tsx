@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { APIError } from '../../api/client';
+import { sameFields } from '../../api/sameFields';
 import { useAction } from '../../api/useAction';
 import { useEdit } from '../../app/edits';
 import { href, navigate, useUnsavedGuard } from '../../app/router';
@@ -8,7 +9,7 @@ import { useAllowed } from '../../auth/permissions';
 import { Empty, ErrorNotice } from '../../components/States';
 import { toast } from '../../components/Toast';
 import { Editor } from '../../editor';
-import { formatEntry, nameOf, readFromPrimary, writePermission, type Entry } from './entries';
+import { formatEntry, nameOf, readFromPrimary, replaceEntry, writePermission, type Entry } from './entries';
 import { EntryWarnings, needsReview } from './EntryWarnings';
 import { ExternalSource } from './ExternalSource';
 import { ReviewDialog, type Change } from './ReviewDialog';
@@ -40,6 +41,12 @@ export function EntryForm({ stored, template }: { stored: Entry | null; template
   async function review() {
     const entry = parse(text, base);
     setChange({ entry, base, current: await readFromPrimary(entry.Kind, nameOf(entry)) });
+  }
+  async function resolveConflict({ entry }: Change) {
+    const current = await readFromPrimary(entry.Kind, nameOf(entry));
+    // It is written again, because an empty field can have a meaning in an entry.
+    if (current && sameFields(current, entry) && (await replaceEntry(current, entry))) return leave(entry);
+    setChange({ entry, base, current });
   }
   function showRefusal(refusal: APIError) {
     setChange(undefined);
@@ -85,7 +92,7 @@ export function EntryForm({ stored, template }: { stored: Entry | null; template
         <ReviewDialog
           change={change}
           onSaved={() => leave(change.entry)}
-          onConflict={review}
+          onConflict={() => resolveConflict(change)}
           onRefused={showRefusal}
           onClose={() => setChange(undefined)}
         />
