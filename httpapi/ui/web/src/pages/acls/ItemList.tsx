@@ -6,7 +6,7 @@ import { matches, Search } from '../../components/Form';
 import { Empty, QueryState } from '../../components/States';
 import { Table } from '../../components/Table';
 import { itemHref, type Kind } from './kind';
-import type { Item } from './types';
+import type { Item, Token } from './types';
 
 interface Props<T extends Item> {
   kind: Kind<T>;
@@ -14,6 +14,8 @@ interface Props<T extends Item> {
   params?: Params;
   emptyText?: string;
 }
+
+const secretOf = (item: Item) => (item as Partial<Token>).SecretID;
 
 export function ItemList<T extends Item>({ kind, params, emptyText = kind.purpose }: Props<T>) {
   const query = useQuery<T[]>(`/v1/acl/${kind.plural}`, { params, blocking: true });
@@ -28,6 +30,11 @@ export function ItemList<T extends Item>({ kind, params, emptyText = kind.purpos
       {item.Description !== kind.name(item) && <div class="muted">{item.Description}</div>}
     </>
   );
+  // Only a whole secret matches, because a short search would find parts of many by chance.
+  const found = (item: T) =>
+    secretOf(item)?.toLowerCase() === search.trim().toLowerCase() ||
+    matches(search, kind.id(item), kind.name(item), item.Description, kind.searchText?.(item));
+  const hidesSecrets = query.data?.some((item) => secretOf(item) === '<hidden>');
   return (
     <QueryState query={query}>
       {(items) =>
@@ -38,12 +45,14 @@ export function ItemList<T extends Item>({ kind, params, emptyText = kind.purpos
             <Search label={`Search ${nouns}`} value={search} onChange={setSearch} />
             <Table
               label={kind.title}
-              rows={items
-                .filter((item) => matches(search, kind.id(item), kind.name(item), item.Description, kind.searchText?.(item)))
-                .sort((a, b) => kind.name(a).localeCompare(kind.name(b)))}
+              rows={items.filter(found).sort((a, b) => kind.name(a).localeCompare(kind.name(b)))}
               rowKey={kind.id}
               columns={[{ title: 'Name', cell: nameCell }, ...kind.columns]}
-              empty={<Empty title={`No ${nouns} match`}>Try a shorter search.</Empty>}
+              empty={
+                <Empty title={`No ${nouns} match`}>
+                  {hidesSecrets ? 'Secrets are not searched, because your token lacks acl:write.' : 'Try a shorter search.'}
+                </Empty>
+              }
             />
           </>
         )
