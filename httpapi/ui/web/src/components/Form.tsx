@@ -29,7 +29,7 @@ interface TextFieldProps
   extends
     Control<string>,
     FieldProps,
-    Pick<InputHTMLAttributes, 'required' | 'disabled' | 'placeholder' | 'pattern' | 'autofocus'> {
+    Pick<InputHTMLAttributes, 'required' | 'disabled' | 'placeholder' | 'pattern' | 'title' | 'autofocus'> {
   /** The ID of a datalist with suggestions. */
   list?: string;
   secret?: boolean;

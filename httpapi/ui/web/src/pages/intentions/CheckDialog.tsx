@@ -34,7 +34,7 @@ export function CheckDialog({ intentions, onClose }: { intentions: Intention[]; 
   const [result, setResult] = useState<{ pair: Intention; allowed: boolean; match?: Intention }>();
   const { run, error } = useAction();
   async function check() {
-    const [source, destination] = [pair.SourceName.trim(), pair.DestinationName.trim()];
+    const { SourceName: source, DestinationName: destination } = pair;
     setResult(undefined);
     const { Allowed } = await request<{ Allowed: boolean }>(`${intentionsPath}/check`, { params: { source, destination } });
     setResult({ pair, allowed: Allowed, match: findDeciding(intentions, source, destination) });

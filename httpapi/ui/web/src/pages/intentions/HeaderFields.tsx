@@ -52,6 +52,7 @@ export function HeaderFields({
           required
           label="Header value"
           exact
+          hint={condition === 'Regex' ? 'It must match the whole value.' : undefined}
           refusal={refusalOf('value')}
           value={text}
           onChange={(next) => update({ [condition]: next })}

@@ -10,7 +10,9 @@ import { toast } from '../../components/Toast';
 import { WriteScope } from '../../components/WriteScope';
 import { EntryWarnings, needsReview } from '../config/EntryWarnings';
 import { slug, type Action, type Intention } from './intentions';
+import { raiseDenies } from './order';
 import { newPermission, Permissions } from './Permissions';
+import { inFormTerms } from './refusals';
 import { ServicePair } from './ServicePair';
 import { readIntention, saveIntention } from './write';
 
@@ -26,13 +28,17 @@ export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: 
   const setDraft = (next: Intention) => setEdit({ saved, draft: next });
   const { run, busy, error } = useAction();
   const permissions = draft.Permissions ?? [newPermission];
+  const storedPermissions = saved.Permissions ?? [];
   const needs: Permission = isNew ? ['intention', 'write-any'] : ['intention', 'write', initial.DestinationName];
   const readOnly = useAllowed([needs]) === false;
   useUnsavedGuard(JSON.stringify(draft) !== JSON.stringify(saved));
   async function save() {
-    const names = isNew && { SourceName: draft.SourceName.trim(), DestinationName: draft.DestinationName.trim() };
-    const intention = { ...draft, ...names, Permissions: draft.Action ? undefined : permissions };
-    if (!(await saveIntention(intention, isNew ? undefined : saved))) return;
+    const intention = { ...draft, Permissions: draft.Action ? undefined : raiseDenies(permissions, storedPermissions) };
+    if (intention.Permissions) setDraft(intention); // a refusal counts the permissions in this order
+    const written = await saveIntention(intention, isNew ? undefined : saved).catch((failure) => {
+      throw inFormTerms(failure, intention);
+    });
+    if (!written) return;
     const stays = await needsReview('service-intentions', intention.DestinationName);
     toast('Intention saved');
     if (!stays) return navigate(href('intentions'));
@@ -48,20 +54,27 @@ export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: 
           <div class="grid">
             <Select
               label="Action"
+              refusal={/^L7 permissions: /}
               options={actions}
               value={draft.Action ?? 'l7'}
               onChange={(action) => setDraft({ ...draft, Action: action === 'l7' ? undefined : action })}
             />
             <TextField
               label="Description"
-              refusal={/Description exceeds/}
+              refusal={/^Description[: ]/}
               exact
               value={draft.Description ?? ''}
               onChange={(Description) => setDraft({ ...draft, Description })}
             />
           </div>
         </Card>
-        {!draft.Action && <Permissions value={permissions} onChange={(list) => setDraft({ ...draft, Permissions: list })} />}
+        {!draft.Action && (
+          <Permissions
+            value={permissions}
+            stored={storedPermissions}
+            onChange={(list) => setDraft({ ...draft, Permissions: list })}
+          />
+        )}
       </fieldset>
       <ErrorNotice error={error} />
       {!isNew && <EntryWarnings key={JSON.stringify(saved)} kind="service-intentions" name={saved.DestinationName} />}

@@ -2,6 +2,7 @@ import { Checkbox, Select, TextField } from '../../components/Form';
 import { Card } from '../../components/Page';
 import { HeaderFields } from './HeaderFields';
 import type { Action, PathMatch, Permission } from './intentions';
+import { describeOrder } from './order';
 import { refusalOf } from './refusals';
 import './intentions.css';
 
@@ -46,6 +47,11 @@ function PermissionFields({
           label="Path"
           refusal={refusalOf(number, 'the path')}
           placeholder="Any path"
+          hint={
+            match === 'PathRegex'
+              ? 'It must match the whole path: /admin.* matches /admin/users, but ^/admin does not.'
+              : undefined
+          }
           value={path}
           onChange={(text) => update({ [match]: text })}
         />
@@ -82,7 +88,22 @@ function PermissionFields({
   );
 }
 
-export function Permissions({ value, onChange }: { value: Permission[]; onChange: (value: Permission[]) => void }) {
+function OrderNotice({ text }: { text?: string }) {
+  return text ? (
+    <div class="notice warning" role="status">
+      {text}
+    </div>
+  ) : null;
+}
+
+interface Props {
+  value: Permission[];
+  /** The permissions from which the edit started. */
+  stored: Permission[];
+  onChange: (value: Permission[]) => void;
+}
+
+export function Permissions({ value, stored, onChange }: Props) {
   return (
     <>
       <p class="muted">
@@ -112,6 +133,7 @@ export function Permissions({ value, onChange }: { value: Permission[]; onChange
           }
         >
           <PermissionFields number={i + 1} value={permission} onChange={(next) => onChange(value.with(i, next))} />
+          <OrderNotice text={describeOrder(value, i, stored)} />
         </Card>
       ))}
       <div>

@@ -1,5 +1,6 @@
 import { useId } from 'preact/hooks';
 import { useQuery } from '../../api/useQuery';
+import { TextField } from '../../components/Form';
 import type { Intention } from './intentions';
 
 const sides = [
@@ -14,21 +15,18 @@ export function ServicePair({ value, onChange }: { value: Intention; onChange: (
   return (
     <div class="grid">
       {sides.map(([field, label]) => (
-        <div key={field} class="field">
-          <label for={id + field}>{label}</label>
-          <input
-            id={id + field}
-            list={id}
-            required
-            autocomplete="off"
-            spellcheck={false}
-            pattern="[^\/]+"
-            title="A service name without slashes"
-            placeholder="Name, or * for all services"
-            value={value[field]}
-            onInput={(event) => onChange({ ...value, [field]: event.currentTarget.value })}
-          />
-        </div>
+        <TextField
+          key={field}
+          label={label}
+          refusal={new RegExp(`^${label}: `)}
+          list={id}
+          required
+          pattern="[^\/]+"
+          title="A service name without slashes"
+          placeholder="Name, or * for all services"
+          value={value[field]}
+          onChange={(name) => onChange({ ...value, [field]: name })}
+        />
       ))}
       <datalist id={id}>
         {['*', ...Object.keys(services.data ?? {})].map((name) => (

@@ -1,9 +1,9 @@
 import { request, send, toAPIError } from '../../api/client';
+import { sameFields } from '../../api/sameFields';
 import { settings } from '../../app/settings';
 import { confirmAction } from '../../components/Dialog';
 import { readFromPrimary, replaceEntry, type Entry } from '../config/entries';
 import { intentionsPath, type Intention, type Rule } from './intentions';
-import { inFormTerms } from './refusals';
 
 interface IntentionsEntry extends Entry {
   Sources: (Rule & { Name: string; Peer?: string; LegacyID?: string })[] | null;
@@ -24,9 +24,7 @@ export const readIntention = (intention: Intention) =>
 
 /** Unlike a write of the whole entry, this is not refused because of another intention that an earlier release accepted. */
 const saveExact = (intention: Intention) =>
-  send(`${intentionsPath}/exact`, { method: 'PUT', params: exactParams(intention), json: ruleOf(intention) }).catch((error) => {
-    throw inFormTerms(error);
-  });
+  send(`${intentionsPath}/exact`, { method: 'PUT', params: exactParams(intention), json: ruleOf(intention) });
 
 /** Uses the legacy API if it can express the intention, because tools such as Terraform track intentions by ID. */
 async function saveLegacy(intention: Intention, id?: string) {
@@ -52,6 +50,7 @@ export async function saveIntention(intention: Intention, base?: Intention) {
   const entry = await readFromPrimary<IntentionsEntry>(Kind, intention.DestinationName);
   const sources = entry?.Sources ?? [];
   const stored = sources.find(({ Name, Peer }) => Name === intention.SourceName && Peer === intention.SourcePeer);
+  if (stored && sameFields(ruleOf(stored), ruleOf(intention))) return true;
   if (stored && !base) throw new Error('An intention with this source and destination already exists. Edit it instead.');
   if (base && JSON.stringify(ruleOf(base)) !== JSON.stringify(ruleOf(stored ?? {}))) {
     const detail = `This intention was ${stored ? 'changed' : 'deleted'} while you were editing.`;
