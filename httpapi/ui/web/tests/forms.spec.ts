@@ -1,16 +1,8 @@
 import type { Locator, Page } from '@playwright/test';
 import type { Agent } from './support/agent';
 import { audit, auditNarrow, expect, test } from './support/fixtures';
+import { field, refused } from './support/forms';
 import { button } from './support/kv';
-
-const field = (page: Page, label: string) => page.getByLabel(label, { exact: true });
-
-/** Submits a form, and expects one error, which is at the field. */
-async function refused(page: Page, submit: string, label: string, message: string | RegExp) {
-  await button(page, submit).click();
-  await expect(field(page, label)).toHaveAccessibleDescription(message);
-  await expect(page.getByRole('alert')).toHaveCount(1);
-}
 
 async function aligned(first: Locator, second: Locator) {
   const [a, b] = await Promise.all([first.boundingBox(), second.boundingBox()]);

@@ -9,8 +9,8 @@ export interface FieldProps {
   hint?: string;
   /** Says why a value that the servers accept probably does not do what the user means. It does not prevent a save. */
   warning?: string | false;
-  /** Matches the errors of the form that are about this field. */
-  refusal?: RegExp;
+  /** Matches the errors of the form that are about this field. A string must occur in them. */
+  refusal?: RegExp | string;
 }
 
 interface ControlAttributes {

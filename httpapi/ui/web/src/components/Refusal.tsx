@@ -21,9 +21,10 @@ export function Refusals({ error, children }: { error?: APIError; children: Comp
 export const usePlacedError = () => useContext(context).placed;
 
 /** Returns the form's error if it matches, and then the field must show it. A denial is about the token, so no field gets it. */
-export function useRefusal(pattern?: RegExp) {
+export function useRefusal(pattern?: RegExp | string) {
   const { error, place } = useContext(context);
-  const refusal = error && error.status !== 403 && pattern?.test(error.message) ? error : undefined;
+  const matches = (message: string) => (typeof pattern === 'string' ? message.includes(pattern) : pattern?.test(message));
+  const refusal = error && error.status !== 403 && matches(error.message) ? error : undefined;
   useLayoutEffect(() => {
     if (!refusal) return;
     place?.(refusal);

@@ -39,6 +39,7 @@ export function IdentityFields({ draft, update }: { draft: Grants; update: (chan
           <>
             <TextField
               label="Service name"
+              refusal={`Service identity ${JSON.stringify(row.ServiceName)}`}
               required
               value={row.ServiceName}
               onChange={(ServiceName) => replace({ ...row, ServiceName })}
@@ -50,7 +51,13 @@ export function IdentityFields({ draft, update }: { draft: Grants; update: (chan
       <Rows noun="node identity" rows={nodes} onChange={(NodeIdentities) => update({ NodeIdentities })}>
         {(row, replace) => (
           <>
-            <TextField label="Node name" required value={row.NodeName} onChange={(NodeName) => replace({ ...row, NodeName })} />
+            <TextField
+              label="Node name"
+              refusal={`Node identity ${JSON.stringify(row.NodeName)}`}
+              required
+              value={row.NodeName}
+              onChange={(NodeName) => replace({ ...row, NodeName })}
+            />
             <TextField
               label="Node datacenter"
               required

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { useQuery } from '../../api/useQuery';
 import { Checkbox, matches, Search } from '../../components/Form';
+import { RefusalNotice, useRefusal } from '../../components/Refusal';
 import { QueryState } from '../../components/States';
 import { itemHref } from './kind';
 import type { Link } from './types';
@@ -19,6 +20,7 @@ export function LinkPicker({
   const plural = title.toLowerCase();
   const query = useQuery<Link[]>(`/v1/acl/${plural}`);
   const [search, setSearch] = useState('');
+  const refusal = useRefusal(title === 'Roles' ? 'No such ACL role' : 'No such ACL policy');
   const choices = (query.data ?? []).filter(({ Name }) => matches(search, Name)).sort((a, b) => a.Name.localeCompare(b.Name));
   return (
     // Enter in the search box must not submit the form.
@@ -56,6 +58,7 @@ export function LinkPicker({
           </a>
         ))}
       </div>
+      <RefusalNotice refusal={refusal} />
     </div>
   );
 }

@@ -5,6 +5,7 @@ import { redirectURI } from '../../auth/oidc';
 import { Badge } from '../../components/Badge';
 import { Select, TextField } from '../../components/Form';
 import { Card } from '../../components/Page';
+import { RefusalNotice, useRefusal } from '../../components/Refusal';
 import { Editor } from '../../editor/Editor';
 import { bindingRules } from './bindingRules';
 import { DescriptionField } from './fields';
@@ -30,10 +31,18 @@ const blankConfigs: Record<string, object> = {
 function Fields({ draft, update, creating, readOnly }: FieldsProps<AuthMethod>) {
   const untouched = draft.Config === blankConfigs[draft.Type];
   const [open, setOpen] = useState(untouched);
+  const refusal = useRefusal(/^The configuration |^Invalid Auth Method: (?!invalid Name|TokenLocality)/);
   return (
     <>
       <div class="grid">
-        <TextField label="Name" required disabled={!creating} value={draft.Name} onChange={(Name) => update({ Name })} />
+        <TextField
+          label="Name"
+          refusal={/invalid Name|^An auth method named/}
+          required
+          disabled={!creating}
+          value={draft.Name}
+          onChange={(Name) => update({ Name })}
+        />
         <fieldset class="acl-fields" disabled={!creating}>
           <Select
             label="Type"
@@ -51,13 +60,14 @@ function Fields({ draft, update, creating, readOnly }: FieldsProps<AuthMethod>) 
         <DescriptionField draft={draft} update={update} />
         <TextField
           label="Token TTL"
-          refusal={/duration|MaxTokenTTL/}
+          refusal={/^(?!Invalid Auth Method).*duration|MaxTokenTTL/}
           placeholder="No expiry, or a duration such as 8h"
           value={draft.MaxTokenTTL ?? ''}
           onChange={(MaxTokenTTL) => update({ MaxTokenTTL })}
         />
         <Select
           label="Token scope"
+          refusal="TokenLocality"
           options={[
             ['local', 'Local'],
             ['global', 'Global'],
@@ -78,6 +88,7 @@ function Fields({ draft, update, creating, readOnly }: FieldsProps<AuthMethod>) 
           />
         )}
       </details>
+      <RefusalNotice refusal={refusal} />
       {draft.Type === 'oidc' && (
         <p class="muted">
           To log in to this UI, allow the redirect URI <code>{redirectURI}</code> here and at the provider.

@@ -1,8 +1,9 @@
+import { useQuery } from '../../api/useQuery';
 import { href, route } from '../../app/router';
 import { Select, TextField } from '../../components/Form';
 import { DescriptionField } from './fields';
 import { itemHref, type FieldsProps, type Kind } from './kind';
-import type { BindingRule } from './types';
+import type { BindingRule, Link } from './types';
 
 const bindTypes: [string, string][] = [
   ['role', 'Role'],
@@ -12,12 +13,24 @@ const bindTypes: [string, string][] = [
   ['templated-policy', 'Templated policy'],
 ];
 
+const lists: Record<string, string> = { role: '/v1/acl/roles', policy: '/v1/acl/policies' };
+
+/** The servers accept any name, because its role or policy may be created later. */
+function useBindWarning({ BindType, BindName }: BindingRule) {
+  const { data } = useQuery<Link[]>(lists[BindType] ?? null);
+  if (!data || !BindName || BindName.includes('${')) return undefined;
+  const exists = data.some(({ Name }) => Name.toLowerCase() === BindName.toLowerCase());
+  return !exists && `No ${BindType} is named ${BindName}. This rule grants nothing until there is one.`;
+}
+
 function Fields({ draft, update, creating }: FieldsProps<BindingRule>) {
+  const bindWarning = useBindWarning(draft);
   return (
     <>
       <div class="grid">
         <TextField
           label="Auth method"
+          refusal="cannot find auth method"
           required
           disabled={!creating}
           value={draft.AuthMethod}
@@ -42,6 +55,7 @@ function Fields({ draft, update, creating }: FieldsProps<BindingRule>) {
         <TextField
           label="Bind name"
           refusal={/BindName/}
+          warning={bindWarning}
           required
           hint="May use mapped claims, such as ${value.team}."
           value={draft.BindName}

@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { TextField } from '../../components/Form';
+import { useDatacenterWarning } from '../../components/useDatacenterWarning';
 import type { Item } from './types';
 
 export function DescriptionField({ draft, update }: { draft: Item; update: (change: Item) => void }) {
@@ -21,9 +22,11 @@ export function DatacentersField({
 }) {
   const [typed, setTyped] = useState(''); // keeps a trailing comma while the user types
   const text = value?.join(', ') ?? '';
+  const warning = useDatacenterWarning(value);
   return (
     <TextField
       label="Datacenters"
+      warning={warning}
       placeholder="All, or a list such as dc1, dc2"
       disabled={disabled}
       value={split(typed).join(', ') === text ? typed : text}

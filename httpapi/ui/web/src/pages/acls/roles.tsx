@@ -15,7 +15,7 @@ function Fields({ draft, update }: FieldsProps<Role>) {
       <div class="grid">
         <TextField
           label="Name"
-          refusal={/invalid Name|with Name/i}
+          refusal={/^Invalid Role: .*Name/}
           required
           value={draft.Name}
           onChange={(Name) => update({ Name })}

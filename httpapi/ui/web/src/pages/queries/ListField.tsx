@@ -1,15 +1,13 @@
-import { useId, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
+import { Field, type FieldProps } from '../../components/Field';
 
-interface Props<T> {
-  label: string;
-  hint: string;
+interface Props<T> extends FieldProps {
   initial?: T | null;
   onChange: (value: T) => void;
 }
 
 /** Edits a list with one item per line, because tags and metadata may contain commas. */
-export function ListField({ label, hint, initial, onChange }: Props<string[]>) {
-  const id = useId();
+export function ListField({ initial, onChange, ...field }: Props<string[]>) {
   const [text, setText] = useState(initial?.join('\n') ?? '');
   function update(next: string) {
     setText(next);
@@ -21,18 +19,17 @@ export function ListField({ label, hint, initial, onChange }: Props<string[]>) {
     );
   }
   return (
-    <div class="field">
-      <label for={id}>{label}</label>
-      <textarea
-        id={id}
-        aria-describedby={`${id}-hint`}
-        spellcheck={false}
-        rows={Math.max(2, text.split('\n').length)}
-        value={text}
-        onInput={(event) => update(event.currentTarget.value)}
-      />
-      <small id={`${id}-hint`}>{hint}</small>
-    </div>
+    <Field {...field}>
+      {(control) => (
+        <textarea
+          {...control}
+          spellcheck={false}
+          rows={Math.max(2, text.split('\n').length)}
+          value={text}
+          onInput={(event) => update(event.currentTarget.value)}
+        />
+      )}
+    </Field>
   );
 }
 
@@ -41,13 +38,20 @@ function splitPair(line: string) {
   return [key.trim(), value.join('=').trim()] as const;
 }
 
-export function MetadataField({ label, initial, onChange }: Omit<Props<Record<string, string>>, 'hint'>) {
+export function MetadataField({ initial, onChange, ...field }: Props<Record<string, string>>) {
+  const [lines, setLines] = useState(Object.entries(initial ?? {}).map((pair) => pair.join('=')));
+  const unpaired = lines.find((line) => !line.includes('='));
+  function update(next: string[]) {
+    setLines(next);
+    onChange(Object.fromEntries(next.map(splitPair)));
+  }
   return (
     <ListField
-      label={label}
+      {...field}
       hint="One key=value per line."
-      initial={Object.entries(initial ?? {}).map((pair) => pair.join('='))}
-      onChange={(lines) => onChange(Object.fromEntries(lines.map(splitPair)))}
+      warning={unpaired && `“${unpaired}” has no =, so all of it is the key. Write key=value.`}
+      initial={lines}
+      onChange={update}
     />
   );
 }

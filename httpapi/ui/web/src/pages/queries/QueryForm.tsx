@@ -1,4 +1,5 @@
 import { request, send } from '../../api/client';
+import { sameFields } from '../../api/sameFields';
 import { useAction } from '../../api/useAction';
 import { useEdit } from '../../app/edits';
 import { href, navigate, useUnsavedGuard } from '../../app/router';
@@ -19,7 +20,7 @@ async function write(query: PreparedQuery, base: PreparedQuery) {
   const [current] = await request<[PreparedQuery]>(queryPath(query.ID), { params: { consistent: true } });
   const Token = query.Token === base.Token ? current.Token : query.Token;
   if (Token === hiddenToken) throw new Error('Not saved: this query now has a token that is hidden from you. Reload the page.');
-  if (current.ModifyIndex !== base.ModifyIndex) {
+  if (current.ModifyIndex !== base.ModifyIndex && !sameFields(current, { ...query, Token })) {
     const detail = 'This query changed while you were editing.';
     if (!(await confirmAction({ title: 'Overwrite the other change?', detail, action: 'Overwrite' }))) return;
   }
@@ -62,6 +63,9 @@ function TemplateFields({
   );
 }
 
+const dnsWarning =
+  'DNS clients expect only letters, digits, dots, hyphens and underscores. Use this name only with the HTTP API.';
+
 export function QueryForm({ initial }: { initial: PreparedQuery }) {
   const [edit, setEdit] = useEdit<{ base: PreparedQuery; draft: PreparedQuery }>();
   const { base, draft } = edit ?? { base: initial, draft: initial };
@@ -82,6 +86,7 @@ export function QueryForm({ initial }: { initial: PreparedQuery }) {
             label="Name"
             refusal={/existing query name|: Name: /}
             hint={`Resolves as NAME.query.${settings.Domain}`}
+            warning={/[^\w.-]/.test(draft.Name) && dnsWarning}
             required={!draft.Session && !draft.Template.Type}
             value={draft.Name}
             onChange={(Name) => update({ Name })}

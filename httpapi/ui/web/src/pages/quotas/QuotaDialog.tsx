@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { request, send } from '../../api/client';
+import { sameFields } from '../../api/sameFields';
 import { useAction } from '../../api/useAction';
 import { useEdit } from '../../app/edits';
 import { Dialog } from '../../components/Dialog';
@@ -39,6 +40,15 @@ const draftOf = ({ quota, kind, subject }: Pick<Props, 'quota' | 'kind' | 'subje
   inputs: {},
 });
 
+/** A PUT would replace the existing quota. */
+async function checkNameIsFree(quota: Quota) {
+  const response = await send(quotaPath(quota.Name), { accept: [404] });
+  if (!response.ok) return;
+  const stored = (await response.json()) as Quota;
+  if (!sameFields({ ...stored, Usage: undefined, Utilization: undefined, Exceeded: undefined }, quota))
+    throw new Error(`A quota named ${quota.Name} already exists.`);
+}
+
 export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
   const [opened] = useState(() => draftOf(initial)); // a refresh of the list must not change the form
   const [edit, setEdit] = useEdit<Draft>();
@@ -49,9 +59,8 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
   const inputOf = (limit: Limit) => inputs[limit] ?? formatLimit(limit, quota?.[limit]);
   async function save() {
     const values = Object.fromEntries(shown.map((limit) => [limit, parseLimit(limit, inputOf(limit))]));
-    // A PUT would replace the existing quota.
-    if (!quota && (await send(quotaPath(name), { accept: [404] })).ok) throw new Error(`A quota named ${name} already exists.`);
     const json: Quota = { Name: name, Description: description, Mode: mode, [field]: subjects[kind], ...values };
+    if (!quota) await checkNameIsFree(json);
     const hasLimit = Object.values(values).some(Boolean); // the servers refuse a quota without one
     if (hasLimit && !(await confirmScope(json, quota))) return;
     await request(quotaPath(name), { method: 'PUT', json });
@@ -63,9 +72,21 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
     <Dialog scope="datacenter" title={quota ? `Edit quota ${quota.Name}` : 'Create quota'} onClose={onClose}>
       <Form error={error} onSubmit={() => run(save)}>
         {!quota && (
-          <TextField label="Name" refusal={/^A quota named/} required value={name} onChange={(name) => update({ name })} />
+          <TextField
+            label="Name"
+            refusal={/^A quota named|: the name must/}
+            required
+            value={name}
+            onChange={(name) => update({ name })}
+          />
         )}
-        <TextField label="Description" exact value={description} onChange={(description) => update({ description })} />
+        <TextField
+          label="Description"
+          refusal=": Description "
+          exact
+          value={description}
+          onChange={(description) => update({ description })}
+        />
         <div class="quota-fields">
           <Select
             label="Applies to"
@@ -85,7 +106,7 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
         </div>
         <TextField
           label={label}
-          refusal={new RegExp(field)}
+          refusal={kind === 'token' ? field : new RegExp(`${field}|: (a|the) prefix `)}
           placeholder={all}
           value={subjects[kind] ?? ''}
           onChange={(text) => update({ subjects: { ...subjects, [kind]: text } })}
@@ -97,6 +118,7 @@ export function QuotaDialog({ onSaved, onClose, ...initial }: Props) {
               label={limits[limit].title}
               refusal={new RegExp(`^${limits[limit].title} must|${limit} must`)}
               placeholder="No limit"
+              warning={parseFloat(inputOf(limit)) === 0 && '0 means no limit.'}
               hint={limit === 'MaxBytes' ? 'Such as 512 KiB or 10 MiB.' : undefined}
               value={inputOf(limit)}
               onChange={(text) => update({ inputs: { ...inputs, [limit]: text } })}
