@@ -17,6 +17,8 @@ const (
 	runTerminal                 // a block that runs in the background
 	waitUntil
 	saveFile
+	copyFile
+	runOnHosts // a block with the directive "on"
 )
 
 // A step is one action of a page's reader.
@@ -26,10 +28,13 @@ type step struct {
 	text   string // the commands, the condition or the file's content
 	output string // the output that the page shows
 	file   string
+	hosts  []string // where to run the block, or to copy the file
+	block  []step   // the steps for each host
 }
 
 var (
 	directiveLine = regexp.MustCompile(`^\s*<!--\s*test:\s*(.*?)\s*-->\s*$`)
+	copyDirective = regexp.MustCompile(`^copy (\S+) to (.+)$`)
 	fenceLine     = regexp.MustCompile("^( *)```(\\w*)$")
 	fileComment   = regexp.MustCompile(`^# ([\w/.-]+\.\w+)$`)
 	hereDocument  = regexp.MustCompile(`<<-?\s*['"]?(\w+)['"]?`)
@@ -73,9 +78,27 @@ func (p *Page) Sections() []*Page {
 // Commands returns the text of each sh block and each console command.
 func (p *Page) Commands() []string {
 	var commands []string
-	for _, s := range p.steps {
-		if s.kind != waitUntil && s.kind != saveFile {
-			commands = append(commands, s.text)
+	for _, s := range commandSteps(p.steps) {
+		commands = append(commands, s.text)
+	}
+	return commands
+}
+
+// Shows reports whether the page has the console command, with the output that it printed.
+func (p *Page) Shows(command, printed string) bool {
+	return slices.ContainsFunc(commandSteps(p.steps), func(s step) bool {
+		return s.kind == runCommand && s.text == command && matches(s.output, printed)
+	})
+}
+
+func commandSteps(steps []step) []step {
+	var commands []step
+	for _, s := range steps {
+		switch s.kind {
+		case runScript, runCommand, runTerminal:
+			commands = append(commands, s)
+		case runOnHosts:
+			commands = append(commands, commandSteps(s.block)...)
 		}
 	}
 	return commands
@@ -94,12 +117,15 @@ func parsePage(text string) ([]step, error) {
 	for i := 0; i < len(lines); i++ {
 		if m := directiveLine.FindStringSubmatch(lines[i]); m != nil {
 			condition, isWait := strings.CutPrefix(m[1], "wait until ")
+			copied := copyDirective.FindStringSubmatch(m[1])
 			switch {
 			case pending != "":
 				return nil, fmt.Errorf("line %d: the directive %q has no code block", i+1, pending)
 			case isWait:
 				steps = append(steps, step{kind: waitUntil, line: i + 1, text: condition})
-			case strings.HasPrefix(m[1], "skip "), strings.HasPrefix(m[1], "terminal until "):
+			case copied != nil:
+				steps = append(steps, step{kind: copyFile, line: i + 1, file: copied[1], hosts: strings.Fields(copied[2])})
+			case strings.HasPrefix(m[1], "skip "), strings.HasPrefix(m[1], "on "), strings.HasPrefix(m[1], "terminal until "):
 				pending = m[1]
 			case m[1] != "run":
 				return nil, fmt.Errorf("line %d: unknown or incomplete directive %q", i+1, m[1])
@@ -141,6 +167,7 @@ func parseBlock(language, directive string, body []string, line int) ([]step, er
 	text := strings.Join(body, "\n")
 	file := fileComment.FindStringSubmatch(body[0])
 	isConsole := strings.HasPrefix(body[0], "$ ")
+	hosts, isRemote := strings.CutPrefix(directive, "on ")
 	switch {
 	case isConsole != (language == "console"):
 		return nil, errors.New(`a block must start with "$ " if and only if its language is console`)
@@ -152,6 +179,14 @@ func parseBlock(language, directive string, body []string, line int) ([]step, er
 		return nil, errors.New("the code block has no language, so it could hide commands: use sh, console or text")
 	case file != nil && filepath.IsLocal(file[1]):
 		steps = []step{{kind: saveFile, line: line, text: text + "\n", file: file[1]}}
+	case file != nil && isRemote:
+		steps = []step{{kind: runScript, line: line, text: fmt.Sprintf("sudo tee %s <<'END'\n%s\nEND", file[1], text)}}
+	}
+	if isRemote {
+		if len(steps) == 0 {
+			return nil, errors.New("a block for hosts needs commands or a file name")
+		}
+		return []step{{kind: runOnHosts, line: line, hosts: strings.Fields(hosts), block: steps}}, nil
 	}
 	condition, isTerminal := strings.CutPrefix(directive, "terminal until ")
 	if !isTerminal {
@@ -178,7 +213,7 @@ func parseConsole(body []string, firstLine int) []step {
 			continue
 		}
 		last := &steps[len(steps)-1]
-		isContinuation := last.output == "" && strings.HasPrefix(line, " ")
+		isContinuation := last.output == "" && strings.HasPrefix(line, "  ")
 		if delimiter != "" || isContinuation {
 			last.text += "\n" + line
 		} else {

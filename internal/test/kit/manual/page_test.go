@@ -54,16 +54,44 @@ true
 	}
 }
 
+func TestParseStepsForHosts(t *testing.T) {
+	page, err := Parse("page.md", markdown(`<!-- test: copy a:*.deb to b c -->
+<!-- test: on b c -->
+~~~console
+$ hostname
+ b
+~~~
+<!-- test: on b -->
+~~~hcl
+# /etc/a.hcl
+~~~`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []step{
+		{kind: copyFile, line: 1, file: "a:*.deb", hosts: []string{"b", "c"}},
+		{kind: runOnHosts, line: 4, hosts: []string{"b", "c"}, block: []step{{kind: runCommand, line: 4, text: "hostname", output: " b\n"}}},
+		{kind: runOnHosts, line: 9, hosts: []string{"b"}, block: []step{{kind: runScript, line: 9, text: "sudo tee /etc/a.hcl <<'END'\n# /etc/a.hcl\nEND"}}},
+	}
+	if !reflect.DeepEqual(page.steps, want) {
+		t.Errorf("got %+v\nwant %+v", page.steps, want)
+	}
+	if !page.Shows("hostname", "b") || page.Shows("hostname", "c") || page.Shows("id", "b") {
+		t.Error("the page should show only the output b, for hostname")
+	}
+}
+
 func TestParsePageRejectsMistakes(t *testing.T) {
 	for page, want := range map[string]string{
 		"<!-- test: skip -->\n~~~sh\ntrue\n~~~":       "incomplete directive",
 		"<!-- test: sleep 3 -->":                      "unknown",
 		"<!-- test: skip why -->":                     "no code block",
 		"<!-- test: skip why -->\n<!-- test: run -->": "no code block",
-		"~~~sh\ntrue":                                 "not closed",
-		"~~~\ntrue\n~~~":                              "no language",
-		"~~~text\n$ true\n~~~":                        "console",
-		"~~~console\ntrue\n~~~":                       "console",
+		"<!-- test: on a -->\n~~~hcl\na = 1\n~~~":     "commands or a file name",
+		"~~~sh\ntrue":           "not closed",
+		"~~~\ntrue\n~~~":        "no language",
+		"~~~text\n$ true\n~~~":  "console",
+		"~~~console\ntrue\n~~~": "console",
 		"<!-- test: terminal until ready -->\n~~~console\n$ a\n$ b\n~~~": "one command",
 	} {
 		_, err := parsePage(markdown(page))

@@ -31,10 +31,15 @@ func (s *Shell) RunPage(t testing.TB, page *Page) {
 			file := filepath.Join(s.dir, next.file)
 			proccluster.Must(t, os.MkdirAll(filepath.Dir(file), 0o755))
 			proccluster.Must(t, os.WriteFile(file, []byte(next.text), 0o644))
+		case copyFile:
+			s.copyToHosts(t, next)
+		case runOnHosts:
+			s.runOnHosts(t, page.name, next)
 		case runTerminal:
 			terminals = append(terminals, terminal{next, s.background(t, next.text)})
 		default:
 			printed, ok := s.runStep(t, next)
+			t.Logf("%s:%d: %s\n%s", page.name, next.line, next.text, printed)
 			if !ok {
 				fail(next, "the command failed or its output differs", printed)
 			}

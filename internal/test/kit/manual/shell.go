@@ -26,6 +26,10 @@ trap 'step_failed=1' ERR
 
 // A Shell is the reader's shell. It keeps its variables and working directory between commands, and runs one command at a time.
 type Shell struct {
+	// Hosts starts a shell on each host that a name in a directive stands for. The Dir of its command must be the directory
+	// in which it starts on the host. Hosts is nil if the reader has only one machine.
+	Hosts func(t testing.TB, name string) []*Shell
+
 	dir     string // the initial working directory
 	scratch string // holds the scripts and their output
 	scripts int
