@@ -150,7 +150,7 @@ func TestPagesWithFaults(t *testing.T) {
 			"FOUND  remote gateway: the connection through primary-gateway 127.0.1.1:8443 did not reach a server of dc1"},
 		"remote-name": {[]string{"-dc=dc1", "-dc=dc3", "dc1-server", "dc3-server"}, withRecovery, "FOUND  certificate name: the server behind 127.0.1.1:8443"},
 		"own-name":    {[]string{"-server -dc=dc2 -node=s2", "-client -dc=dc2", "dc2-server", "dc2-client"}, withRecovery, "this server's certificate"},
-		"unknown-token": {[]string{"$(token -policy-name=replication)", "00000000-0000-4000-8000-000000000009"}, withRecovery,
+		"unknown-token": {[]string{"$replication", "00000000-0000-4000-8000-000000000009"}, withRecovery,
 			"FOUND  token: ACL replication fails: replication token: ACL not found"},
 		"weak-token": {[]string{`operator = "write"`, `operator = "read"`},
 			// Before the first report, the finding is the same with any token.

@@ -23,7 +23,7 @@ func TestDatacentersAdd(t *testing.T) {
 		f := startFederation(t, "", dc2, spare, client)
 		step(t, "ExistingData", func(t *testing.T) {
 			f.on(t, dc1, with(f.page.token, "dc2.token", "unused.token"))
-			f.on(t, dc1, f.page.token)
+			f.asShown(t, dc1, f.page.token)
 			f.copyFile(t, dc1, spare, "dc2.token")
 			f.on(t, spare, "sudo lictor cluster create -datacenter=dc2 -output-dir=other && sudo systemctl stop lictor")
 			f.refuses(t, spare, f.page.create, "already belongs to a cluster")
@@ -64,6 +64,7 @@ func TestDatacentersAdd(t *testing.T) {
 				t.Error("rotating the LAN key should change that key and keep the WAN key")
 			}
 			f.rotateSharedKeys(t, client)
+			f.asShown(t, dc1, f.page.rotateWAN)
 		})
 	})
 }
@@ -81,7 +82,10 @@ func TestDatacentersRetireAndPromote(t *testing.T) {
 		servers := []string{dc2, "10.1.0.2", "10.1.0.3"}
 		f := startFederation(t, "", append(servers, dc3)...)
 		step(t, "Add", func(t *testing.T) {
-			f.addDatacenter(t, dc2)
+			f.on(t, dc1, f.page.token)
+			f.copyFile(t, dc1, dc2, "dc2.token")
+			f.asShown(t, dc2, f.page.create)
+			f.awaitConnected(t, dc1, dc2)
 			f.addDatacenter(t, dc3)
 			f.enroll(t, dc2, "server", servers[1:]...)
 			f.awaitHealthy(t, dc1, dc2, dc3)
@@ -101,7 +105,7 @@ func (f *federation) retire(t *testing.T) {
 	f.refuses(t, dc1, f.page.retire, "has live servers")
 	f.on(t, dc3, "sudo systemctl stop lictor")
 	f.awaitFailed(t, dc1, "dc3")
-	expectText(t, f.on(t, dc1, f.page.retire), f.page.rotateWAN)
+	expectText(t, f.asShown(t, dc1, f.page.retire), f.page.rotateWAN)
 	if strings.Contains(f.on(t, dc1, "lictor acl token list"), replicationToken) {
 		t.Error("the replication token of dc3 still exists")
 	}
@@ -145,7 +149,7 @@ func (f *federation) promote(t *testing.T, servers []string) (lost string) {
 	}
 	f.cutOff(1, false)
 	f.refuses(t, dc3, f.page.promote, "run the command on an agent of dc2")
-	expectText(t, f.on(t, dc2, f.page.promote), "Retired the former primary, dc1")
+	expectText(t, f.asShown(t, dc2, f.page.promote), "Retired the former primary, dc1")
 	f.refuses(t, dc2, "lictor acl policy create -name=early", "run lictor restart")
 	f.restart(t, servers...)
 	f.awaitStatus(t, dc3, "learns of the promotion", func(s enrollment.Status) bool { return s.Primary == "dc2" })
@@ -164,9 +168,9 @@ func (f *federation) returnPrimary(t *testing.T, lost string) {
 	f.refuses(t, dc1, "lictor acl policy create -name=late", "run lictor restart")
 	f.awaitPolicy(t, lost, true, dc1)
 
-	f.on(t, dc2, f.page.returnToken)
+	f.asShown(t, dc2, f.page.returnToken)
 	f.copyFile(t, dc2, dc1, "dc1.token")
-	expectText(t, f.on(t, dc1, f.page.rejoin), "run lictor restart")
+	expectText(t, f.asShown(t, dc1, f.page.rejoin), "run lictor restart")
 	f.restart(t, dc1)
 	f.awaitHealthy(t, dc2, dc1, dc3)
 	f.awaitPolicy(t, missed, true, dc1)
@@ -218,7 +222,7 @@ func TestDatacentersRestoreAndRebuild(t *testing.T) {
 			f.restart(t, dc3)
 			f.on(t, dc2, f.page.returnToken)
 			f.copyFile(t, dc2, thirdDC1, "dc1.token")
-			f.on(t, thirdDC1, f.page.rebuildAsSecondary)
+			f.asShown(t, thirdDC1, f.page.rebuildAsSecondary)
 			f.awaitHealthy(t, dc2, thirdDC1, dc3)
 			f.expectOrigin(t, thirdDC1)
 		})
@@ -260,7 +264,7 @@ func (f *federation) rebuildPrimary(t *testing.T) {
 	})
 	proccluster.Run(t, "cp", backup, f.hosts[secondDC1].path("/var/home/backup.snap"))
 	f.kill(dc1)
-	f.on(t, secondDC1, f.page.rebuild)
+	f.asShown(t, secondDC1, f.page.rebuild)
 	f.awaitHealthy(t, secondDC1, dc2, dc3)
 	f.expectOrigin(t, secondDC1)
 }

@@ -16,6 +16,7 @@ import (
 	"lictor/internal/enrollment"
 	"lictor/internal/foundation/fanout"
 	"lictor/internal/schema"
+	"lictor/internal/test/kit/manual"
 	"lictor/internal/test/kit/proccluster"
 	"lictor/internal/test/kit/wansim"
 )
@@ -26,20 +27,17 @@ const dc1, dc2, dc3 = "10.0.0.1", "10.1.0.1", "10.2.0.1"
 // wanDelay is half of the round trip between two datacenters.
 const wanDelay = 75 * time.Millisecond
 
-// procedures are the commands of datacenters.md for enrolled clusters.
+// procedures are the commands of datacenters.md.
 type procedures struct {
 	token, create, rotateWAN, retire, promote, returnToken, rejoin, rebuild, rebuildAsSecondary string
+
+	parsed *manual.Page
 }
 
 // readProcedures fails if the page has gained or lost a command, so that none goes untested.
 func readProcedures(t *testing.T) (p procedures) {
-	var commands []string
-	for _, section := range readPage(t, "datacenters.md").Sections() {
-		if section.Heading == "Without enrollment" {
-			break
-		}
-		commands = append(commands, section.Commands()...)
-	}
+	p.parsed = readPage(t, "datacenters.md")
+	commands := p.parsed.Commands()
 	fields := []*string{&p.token, &p.create, &p.rotateWAN, &p.retire, &p.promote, &p.returnToken, &p.rejoin, &p.rebuild, &p.rebuildAsSecondary}
 	if len(commands) != len(fields) {
 		t.Fatalf("the tests know %d commands of datacenters.md, but it has these:\n%s", len(fields), strings.Join(commands, "\n"))
@@ -108,6 +106,17 @@ func (f *federation) on(t *testing.T, addr, commands string) string {
 	output, ok := f.try(t, addr, commands)
 	if !ok {
 		t.Fatalf("%s failed on %s:\n%s", commands, addr, output)
+	}
+	return output
+}
+
+// asShown is on for a command of the page in the page's own situation, where it must print the output that the page shows.
+func (f *federation) asShown(t *testing.T, addr, command string) string {
+	t.Helper()
+	output := f.on(t, addr, command)
+	t.Logf("%s:\n%s", command, output)
+	if !f.page.parsed.Shows(command, output) {
+		t.Errorf("datacenters.md shows another output for %s", command)
 	}
 	return output
 }

@@ -3,7 +3,6 @@
 package production
 
 import (
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -17,6 +16,7 @@ func startDirectorySite(t *testing.T, binary string) *site {
 	s := bootSite(t, binary)
 	s.shell.RunPage(t, readTasks(t, directoryPage).find(t, "Build the cluster").section)
 	s.readCredentials(t)
+	s.hostSetup = "export CONSUL_HTTP_ADDR=https://127.0.0.1:8501 CONSUL_CACERT=" + s.caFile + " CONSUL_HTTP_TOKEN=" + s.token + "\n"
 	return s
 }
 
@@ -27,7 +27,8 @@ func TestDirectory(t *testing.T) {
 	s.addHosts(t, "10.0.0.4", "10.0.0.5", "10.0.0.12")
 	l := startLoad(t, s)
 
-	hosts := directoryCluster.readTasks(t, "servers.md").without(enrollmentSections...)
+	page := readTasks(t, directoryPage)
+	hosts := page.only(t, "Add a server", "Replace a server", "Remove a host")
 	hosts.find(t, "Add a server").after = func(t *testing.T) {
 		s.admin(t, "lictor init add -client -address=10.0.0.12 && lictor init tokens && install_agent 10.0.0.12 && push")
 		s.checkAgents(t, "10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", clientAddr, "10.0.0.12")
@@ -39,11 +40,13 @@ func TestDirectory(t *testing.T) {
 		s.makeLeader(t, "10.0.0.2")
 	}
 
-	backups := directoryCluster.readTasks(t, "backup.md")
+	backups := slices.Concat(readTasks(t, "backup.md").only(t, "Save a snapshot"), page.only(t, "Restore a backup", "Rebuild from a snapshot"))
 	backups.find(t, "Restore a backup").before = func(t *testing.T) {
 		s.checkBinary(t, proccluster.Binary())
 		l.checkWrites(t) // a restore discards writes
+		s.admin(t, "lictor kv delete drill/message")
 	}
+	backups.find(t, "Restore a backup").after = func(t *testing.T) { s.admin(t, "lictor kv get drill/message") }
 	rebuild := backups.find(t, "Rebuild from a snapshot")
 	rebuild.before = func(*testing.T) { l.stop() }
 	rebuild.after = func(t *testing.T) {
@@ -53,31 +56,10 @@ func TestDirectory(t *testing.T) {
 	}
 
 	// The cluster starts with the current build, so the upgrade changes no binary.
-	upgrades := readTasks(t, "upgrade.md").without("Roll back")
-	slices.Concat(hosts, directoryCluster.readTasks(t, "rotation.md"), upgrades, backups).run(t, s, l)
+	upgrade := upgradeWithoutEnrollment(t).only(t, "Check", "Upgrade")
+	rotations := page.only(t, "Renew the certificates", "Rotate the gossip key", "Rotate the CA")
+	slices.Concat(hosts, rotations, upgrade, backups).run(t, s, l)
 	t.Run("Prometheus", func(t *testing.T) { s.checkPrometheus(t, "ok") })
-}
-
-// TestRollback upgrades a cluster that the previous release built, rolls it back and upgrades it again.
-func TestRollback(t *testing.T) {
-	s := startDirectorySite(t, proccluster.PreviousBinary())
-	s.download(t, proccluster.Binary())
-	l := startLoad(t, s)
-	upgrade := readTasks(t, "upgrade.md").only(t, "Check", "Prepare", "Upgrade")
-	slices.Concat(upgrade, s.rollbackTasks(t)).run(t, s, l)
-	s.checkBinary(t, proccluster.Binary())
-	l.checkWrites(t)
-}
-
-// rollbackTasks returns the tasks that roll back to the previous release and upgrade from it.
-func (s *site) rollbackTasks(t *testing.T) tasks {
-	all := readTasks(t, "upgrade.md").only(t, "Roll back", "Check", "Upgrade")
-	all[0].before = func(t *testing.T) {
-		s.checkBinary(t, proccluster.Binary())
-		buildPackage(t, proccluster.PreviousBinary(), filepath.Join(s.dir, "previous"))
-	}
-	all[0].after = func(t *testing.T) { s.checkBinary(t, proccluster.PreviousBinary()) }
-	return all
 }
 
 // TestAdoption upgrades a cluster that the previous release built, and adopts enrollment while a lock is held on the client agent.
@@ -96,12 +78,13 @@ func TestAdoption(t *testing.T) {
 		proccluster.Must(t, s.api(t, clientAddr).Call("PUT", "/v1/session/create", nil, &session))
 		s.admin(t, "lictor kv put -acquire -session="+session.ID+" lock held")
 	}
-	append(readTasks(t, "upgrade.md").only(t, "Check", "Prepare", "Upgrade"), *adopt).run(t, s, l)
+	append(upgradeWithoutEnrollment(t).only(t, "Check", "Upgrade"), *adopt).run(t, s, l)
 	l.checkWrites(t)
 
 	s.admin(t, "rm -r lictor-cluster")
 	s.readCredentials(t)
-	readTasks(t, "rotation.md").run(t, s, startLoad(t, s))
+	s.hostSetup = ""
+	readTasks(t, "rotation.md", serversName, "10.0.0.1").run(t, s, startLoad(t, s))
 	s.admin(t, "lictor kv get -detailed lock | grep "+session.ID)
 	s.hosts[clientAddr].run(t, "systemctl restart lictor")
 	s.joinClient(t, newerClient, "10.0.0.1")

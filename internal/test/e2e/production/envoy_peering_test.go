@@ -60,7 +60,7 @@ func TestEnvoyPeering(t *testing.T) {
 func (s *site) buildCluster(t *testing.T, pairs ...string) {
 	page, err := os.ReadFile(repo + "/docs/operations/production.md")
 	proccluster.Must(t, err)
-	steps, _, found := strings.Cut(string(page), "**7. Install Prometheus.**")
+	steps, _, found := strings.Cut(string(page), "**7. Install Prometheus")
 	if !found {
 		t.Fatal("production.md has no step 7 that installs Prometheus")
 	}

@@ -3,12 +3,15 @@
 package production
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"lictor/internal/test/kit/proccluster"
 )
+
+const ownFilesPage = "own-files.md"
 
 // startPlainSite builds the cluster of plain-cluster.md.
 func startPlainSite(t *testing.T) *site {
@@ -22,8 +25,8 @@ func TestPlainCluster(t *testing.T) {
 }
 
 // startPlainSiteWithACLs builds that cluster with default deny and a gossip key, each in its own file.
-// As in guides/acl.md, the agents' tokens are only in their data directories.
-func startPlainSiteWithACLs(t *testing.T) *site {
+// As in guides/acl.md, the agents' tokens are only in their data directories. Each configure function can add files to a host.
+func startPlainSiteWithACLs(t *testing.T, configure ...func(s *site, addr string)) *site {
 	s, page := bootSite(t, proccluster.Binary()), readTasks(t, "plain-cluster.md")
 	agents := []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", clientAddr}
 	s.shell.RunPage(t, page.find(t, "Install").section)
@@ -33,6 +36,9 @@ func startPlainSiteWithACLs(t *testing.T) *site {
 			echo 'acl { enabled = true, default_policy = "deny", enable_token_persistence = true }' >acl.hcl
 			echo 'encrypt = "`+key+`"' >gossip.hcl
 			echo 'autopilot { server_stabilization_time = "1s" }' >quick.hcl`)
+		for _, addFiles := range configure {
+			addFiles(s, addr)
+		}
 	}
 	s.hosts[clientAddr].run(t, `echo 'client_addr = "127.0.0.1 `+clientAddr+`"' >/etc/lictor.d/load.hcl`)
 	s.shell.RunPage(t, page.find(t, "Start the servers").section)
@@ -58,10 +64,10 @@ func TestPlainClusterWithACLs(t *testing.T) {
 	inParallel(t, func(t *testing.T) {
 		s := startPlainSiteWithACLs(t)
 		l := startLoad(t, s)
-		rotation := plainCluster.readTasks(t, "rotation.md")
+		rotation := readTasks(t, ownFilesPage).only(t, "Rotate the gossip key")
 		const listKeys = "curl -fsS -H \"X-Consul-Token: $CONSUL_HTTP_TOKEN\" $CONSUL_HTTP_ADDR/v1/operator/keyring | jq -r '[.[].Keys | keys[]] | unique[]'"
 		oldKey := s.admin(t, listKeys)
-		rotation.find(t, "Gossip key").after = func(t *testing.T) {
+		rotation[0].after = func(t *testing.T) {
 			if keys := strings.Fields(s.admin(t, listKeys)); len(keys) != 1 || keys[0] == oldKey {
 				t.Fatalf("the agents have the keys %q, and had %q", keys, oldKey)
 			}
@@ -73,6 +79,39 @@ func TestPlainClusterWithACLs(t *testing.T) {
 				t.Errorf("%s answers a read without a token with %s", addr, status)
 			}
 		}
+	})
+}
+
+// TestOwnFilesAdoption gives a cluster certificates from an offline CA, and follows migrating-enrollment.md under load.
+func TestOwnFilesAdoption(t *testing.T) {
+	inParallel(t, func(t *testing.T) {
+		s := startPlainSiteWithACLs(t, func(s *site, addr string) {
+			role, _, _ := strings.Cut(hostName(addr), "-")
+			if addr == "10.0.0.1" {
+				readTasks(t, ownFilesPage).follow(t, s, "Keep the CA key offline")
+			} else {
+				s.admin(t, "lictor tls cert create -"+role+" -dc=dc1 -additional-ipaddress="+addr)
+			}
+			s.hosts[addr].run(t, fmt.Sprintf(`cd /etc/lictor.d
+				install -m 640 -g lictor %[1]s/consul-agent-ca.pem %[1]s/dc1-%[2]s-consul-0.pem %[1]s/dc1-%[2]s-consul-0-key.pem .
+				rm %[1]s/dc1-*.pem
+				echo 'ports { https = 8501 }
+				tls {
+					defaults { ca_file = "'$PWD'/consul-agent-ca.pem", cert_file = "'$PWD'/dc1-%[2]s-consul-0.pem", key_file = "'$PWD'/dc1-%[2]s-consul-0-key.pem" }
+					internal_rpc { verify_incoming = true, verify_outgoing = true, verify_server_hostname = true }
+				}' >tls.hcl`, s.dir, role))
+		})
+		s.admin(t, "export CONSUL_HTTP_ADDR=https://10.0.0.1:8501 CONSUL_CACERT=$PWD/consul-agent-ca.pem")
+		s.readCredentials(t)
+		s.hostSetup = "export CONSUL_HTTP_TOKEN=" + s.token + "\n"
+		l := startLoad(t, s)
+		adopt := readTasks(t, "migrating-enrollment.md", "/etc/consul.d", "/etc/lictor.d")
+		adopt[0].inPlace = true
+		adopt.run(t, s, l)
+		l.checkWrites(t)
+		rotation := readTasks(t, "rotation.md", serversName, "10.0.0.1").only(t, setUp, "Gossip key")
+		rotation.run(t, s, startLoad(t, s))
+		s.checkAgents(t, "10.0.0.1", "10.0.0.2", "10.0.0.3", clientAddr)
 	})
 }
 
@@ -97,7 +136,7 @@ func startPlainLoad(t *testing.T, s *site) *load {
 func TestPlainTasks(t *testing.T) {
 	s := startPlainSite(t)
 	l := startPlainLoad(t, s)
-	plainTasks(t, s, l).run(t, s, l)
+	slices.Concat(readTasks(t, ownFilesPage).only(t, setUp), plainTasks(t, s, l)).run(t, s, l)
 }
 
 // plainTasks change the servers of a plain cluster, restore a backup and rebuild the cluster.
@@ -112,16 +151,33 @@ func plainTasks(t *testing.T, s *site, l *load) tasks {
 	}
 	checkFinalServers := checkServers("10.0.0.1", "10.0.0.4", "10.0.0.5")
 
-	hosts := plainCluster.readTasks(t, "servers.md").without(enrollmentSections...)
-	hosts.find(t, "Add a server").after = checkServers("10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4")
-	replace, remove := hosts.find(t, "Replace a server"), hosts.find(t, "Remove a host")
+	giveTokens := func(t *testing.T, addrs ...string) {
+		for _, addr := range addrs {
+			if s.token != "" {
+				readTasks(t, ownFilesPage, forHost(addr)...).follow(t, s, "Give a host its tokens")
+			}
+		}
+	}
+
+	page := readTasks(t, ownFilesPage)
+	hosts := page.only(t, "Add a server", "Replace a server", "Remove a host")
+	add, replace, remove := &hosts[0], &hosts[1], &hosts[2]
+	add.after = func(t *testing.T) {
+		giveTokens(t, "10.0.0.4")
+		checkServers("10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4")(t)
+	}
 	replace.before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
-	replace.after = checkServers("10.0.0.1", "10.0.0.2", "10.0.0.4", "10.0.0.5")
+	replace.after = func(t *testing.T) {
+		readTasks(t, ownFilesPage, forHost("10.0.0.5")...).follow(t, s, "Add a server")
+		giveTokens(t, "10.0.0.5")
+		checkServers("10.0.0.1", "10.0.0.2", "10.0.0.4", "10.0.0.5")(t)
+	}
 	remove.before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }
 	remove.after = checkFinalServers
 
 	var saved []string // a restore discards later writes
-	backups := plainCluster.readTasks(t, "backup.md")
+	backups := slices.Concat(page.only(t, "Scheduled backups"), readTasks(t, "backup.md").only(t, "Save a snapshot", "Restore a backup"),
+		page.only(t, "Rebuild from a snapshot"))
 	backups.find(t, "Scheduled backups").after = s.checkScheduledBackup
 	backups.find(t, "Save a snapshot").before = func(t *testing.T) {
 		if saved = l.acknowledged(); len(saved) == 0 {
@@ -135,20 +191,11 @@ func plainTasks(t *testing.T, s *site, l *load) tasks {
 		l.checkKeys(t, saved)
 	}
 	rebuild.before = func(*testing.T) { l.stop() }
-	rebuild.after = restore.after
-	return slices.Concat(hosts, backups)
-}
-
-// TestPlainUpgrade rolls a plain cluster back to the previous release, and upgrades it again.
-func TestPlainUpgrade(t *testing.T) {
-	s := startPlainSite(t)
-	l := startPlainLoad(t, s)
-	slices.Concat(readTasks(t, "upgrade.md").only(t, "Prepare"), s.rollbackTasks(t)).run(t, s, l)
-	s.checkBinary(t, proccluster.Binary())
-	if len(l.acknowledged()) == 0 {
-		t.Error("no write was acknowledged")
+	rebuild.after = func(t *testing.T) {
+		giveTokens(t, "10.0.0.1", "10.0.0.4", "10.0.0.5")
+		restore.after(t)
 	}
-	l.checkWrites(t)
+	return slices.Concat(hosts, backups)
 }
 
 // checkVoters waits until exactly these servers are in the Raft configuration, and all of them vote.

@@ -1,10 +1,13 @@
-// Package production runs the production walkthrough and the task pages of the manual as written, in one administrator's shell.
+// Package production runs the production walkthrough and the task pages of the manual as written.
 // Run it with make e2e SUITE=production, as root on Linux. It needs curl, dig, dpkg, ip, jq, chromium, node and prometheus in PATH.
 // It prefers Debian's build of Prometheus, which .ci/install provides as prometheus-debian.
 //
 // The test binary starts again in network, mount and process namespaces of its own, where it has the administrator's address,
 // 10.0.0.100. Each host is a network and mount namespace on a bridge, with in-memory overlays over /etc, /usr and /var.
 // A shared /etc/hosts stands in for the site's DNS.
+//
+// A page's commands run in the administrator's shell, unless a directive names hosts: by their addresses, or as "servers" and
+// "clients" for those whose agents are running. Each page gets a new shell, so it cannot depend on the shell of another.
 //
 // The agents are installed by dpkg, from a package that has the scripts, the configuration and the unit of dist. The scripts in
 // testdata replace ssh, scp, sudo, apt and systemctl. The systemctl stand-in applies a unit's user, directories, umask, writable paths

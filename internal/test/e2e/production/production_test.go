@@ -22,8 +22,7 @@ func TestWalkthroughHasAtMostTenCommands(t *testing.T) {
 		t.Errorf("the walkthrough has %d commands before its checks", len(commands))
 	}
 	for _, command := range commands {
-		// A loop over the hosts counts as one command.
-		if lines := strings.Split(command, "\n"); len(lines) != 1 && (len(lines) != 3 || lines[2] != "done") {
+		if strings.Contains(command, "\n") {
 			t.Errorf("a step has several commands:\n%s", command)
 		}
 	}
@@ -39,8 +38,7 @@ func TestManual(t *testing.T) {
 	t.Run("Tasks", func(t *testing.T) {
 		s.addHosts(t, "10.0.0.4", "10.0.0.5", "10.0.0.6", "10.0.0.7", "10.0.0.8", namedClient, imageClient, newerClient)
 		l := startLoad(t, s)
-		// TestDirectory and TestRollback run the rest of the upgrade page.
-		upgrade := readTasks(t, "upgrade.md").only(t, "Check", "Prepare", "Upgrade")
+		upgrade := readTasks(t, upgradePage).without("Roll back") // TestEnrolledUpgrade runs that section
 		slices.Concat(hostTasks(t, s), readTasks(t, "security.md"), rotationTasks(t, s), upgrade, backupTasks(t, s, l)).run(t, s, l)
 		s.checkPrometheus(t, "ok")
 	})
@@ -56,11 +54,14 @@ const (
 // hostTasks runs servers.md. The server that dies, and the one that leaves, is the leader.
 func hostTasks(t *testing.T, s *site) tasks {
 	all := readTasks(t, "servers.md")
-	all.find(t, "Host names").before = func(t *testing.T) {
-		s.install(t, namedClient)
-		s.install(t, imageClient)
+	all.find(t, "Host names").before = func(t *testing.T) { s.install(t, namedClient) }
+	all.find(t, "Images and autoscaling").before = func(t *testing.T) { s.install(t, imageClient) }
+	replace := all.find(t, "Replace a server")
+	replace.before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
+	replace.after = func(t *testing.T) {
+		readTasks(t, "servers.md", forHost("10.0.0.5")...).follow(t, s, "Add a server")
+		s.checkVoters(t, "10.0.0.1", "10.0.0.2", "10.0.0.4", "10.0.0.5")
 	}
-	all.find(t, "Replace a server").before = func(t *testing.T) { s.makeLeader(t, "10.0.0.3").agent().Kill() }
 	remove := all.find(t, "Remove a host")
 	remove.before = func(t *testing.T) { s.makeLeader(t, "10.0.0.2") }
 	remove.after = func(t *testing.T) { s.setDNS(t, "10.0.0.1", "10.0.0.4", "10.0.0.5") }
@@ -69,6 +70,11 @@ func hostTasks(t *testing.T, s *site) tasks {
 		s.admin(t, "curl -fsS --cacert $CONSUL_CACERT --resolve consul.service.consul:8501:10.0.0.5 https://consul.service.consul:8501/v1/status/leader")
 	}
 	return all
+}
+
+// forHost returns the pairs of old and new text that turn a page's steps for its new server into steps for the host at addr.
+func forHost(addr string) []string {
+	return []string{"10.0.0.4", addr, "server-4", hostName(addr)}
 }
 
 // rotationTasks runs rotation.md while a client agent is off.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,6 +37,8 @@ type site struct {
 	caFile string // empty in a cluster without TLS
 
 	cli       string // the administrator's lictor, a symbolic link
+	newShell  func() *manual.Shell
+	hostSetup string // commands that prepare each shell on a host
 	hostsDir  string // tells the ssh stand-in about the hosts
 	hostsFile string // /etc/hosts of the administrator and of every host
 }
@@ -63,8 +66,33 @@ func bootSite(t *testing.T, binary string) *site {
 	standIns, err := filepath.Abs("testdata/admin")
 	proccluster.Must(t, err)
 	env := []string{"PATH=" + home + ":" + standIns + ":" + os.Getenv("PATH"), "HOME=" + home, "TMPDIR=" + home, "TZ=UTC", "SITE_HOSTS=" + s.hostsDir}
-	s.shell = manual.StartShell(t, proccluster.Command{Path: "bash", Dir: s.dir, Env: env}.Cmd(t.Context()), "")
+	s.newShell = func() *manual.Shell {
+		shell := manual.StartShell(t, proccluster.Command{Path: "bash", Dir: s.dir, Env: env}.Cmd(t.Context()), "")
+		shell.Hosts = func(t testing.TB, name string) []*manual.Shell {
+			var shells []*manual.Shell
+			for _, addr := range s.addresses(name) {
+				ssh := proccluster.Command{Path: filepath.Join(standIns, "ssh"), Args: []string{addr, "bash"}, Dir: s.hosts[addr].path("/var/home"), Env: env}
+				shells = append(shells, manual.StartShell(t, ssh.Cmd(t.Context()), s.hostSetup))
+			}
+			return shells
+		}
+		return shell
+	}
+	s.shell = s.newShell()
 	return s
+}
+
+// addresses returns the hosts that a name in a page's directive stands for, in order.
+func (s *site) addresses(name string) []string {
+	var addrs []string
+	for addr, h := range s.hosts {
+		role, _, _ := strings.Cut(hostName(addr), "-")
+		if name == addr || (name == role+"s" && h.agent().Running()) {
+			addrs = append(addrs, addr)
+		}
+	}
+	slices.Sort(addrs)
+	return addrs
 }
 
 // download replaces the administrator's lictor and package.
@@ -92,14 +120,12 @@ func (s *site) readCredentials(t *testing.T) {
 	s.token, s.caFile = s.admin(t, `echo "$CONSUL_HTTP_TOKEN"`), s.admin(t, `echo "$CONSUL_CACERT"`)
 }
 
-// readPage parses a page in docs/operations, for a cluster with enrollment.
-func readPage(t *testing.T, name string) *manual.Page { return enrolledCluster.readPage(t, name) }
-
-func (k clusterKind) readPage(t *testing.T, name string) *manual.Page {
+// readPage parses a page in docs/operations. It takes pairs of old and new text, to follow the page for another host.
+func readPage(t *testing.T, name string, pairs ...string) *manual.Page {
 	name = "docs/operations/" + name
 	text, err := os.ReadFile(filepath.Join(repo, name))
 	proccluster.Must(t, err)
-	page, err := manual.Parse(name, k.filter(string(text)))
+	page, err := manual.Parse(name, with(string(text), pairs...))
 	proccluster.Must(t, err)
 	return page
 }

@@ -19,14 +19,15 @@ type task struct {
 
 type tasks []task
 
-// readTasks returns every section of a page that has commands for a cluster with enrollment.
-func readTasks(t *testing.T, page string) tasks { return enrolledCluster.readTasks(t, page) }
+// setUp is the heading of the section in which a page prepares its shell.
+const setUp = "Before you start"
 
-func (k clusterKind) readTasks(t *testing.T, page string) tasks {
+// readTasks returns every section of a page that has commands. It takes pairs of old and new text.
+func readTasks(t *testing.T, page string, pairs ...string) tasks {
 	var all tasks
-	for _, section := range k.readPage(t, page).Sections() {
+	for _, section := range readPage(t, page, pairs...).Sections() {
 		if len(section.Commands()) > 0 {
-			all = append(all, task{name: page + "/" + section.Heading, section: section, inPlace: page == "upgrade.md"})
+			all = append(all, task{name: page + "/" + section.Heading, section: section, inPlace: page == upgradePage})
 		}
 	}
 	return all
@@ -51,6 +52,11 @@ func (all tasks) only(t *testing.T, headings ...string) tasks {
 	return selected
 }
 
+// follow runs the section with this heading.
+func (all tasks) follow(t *testing.T, s *site, heading string) {
+	s.shell.RunPage(t, all.find(t, heading).section)
+}
+
 // without returns copies of the tasks with other headings.
 func (all tasks) without(headings ...string) tasks {
 	return slices.DeleteFunc(slices.Clone(all), func(task task) bool { return slices.Contains(headings, task.section.Heading) })
@@ -68,6 +74,9 @@ func (all tasks) run(t *testing.T, s *site, l *load) {
 			}
 			if task.before != nil {
 				task.before(t)
+			}
+			if task.section.Heading == setUp {
+				s.shell = s.newShell()
 			}
 			s.shell.RunPage(t, task.section)
 			if task.after != nil {

@@ -85,6 +85,40 @@ func TestCommandsCanBePastedIntoZsh(t *testing.T) {
 	}
 }
 
+// shellFunction matches the start of a function's definition in bash or zsh.
+var shellFunction = regexp.MustCompile(`(?m)(?:^|[\s;&|({])(?:[\w-]+ *\(\) *(?:[{(]|$)|function +[\w-]+ *(?:[{(]|$))`)
+
+func TestShellFunction(t *testing.T) {
+	for text, want := range map[string]bool{
+		"push() {":                      true,
+		"$ a && add_server () ( true )": true,
+		"  token()\n{":                  true,
+		"function push {":               true,
+		"pids=() old=$(lictor keygen)":  false,
+		"echo the function of a host":   false,
+	} {
+		if got := shellFunction.MatchString(text); got != want {
+			t.Errorf("%q: got %t, want %t", text, got, want)
+		}
+	}
+}
+
+// An operator reads one procedure, often during an incident, and must see its commands there.
+func TestOperationsPagesDefineNoShellFunction(t *testing.T) {
+	blocks := 0
+	for name, page := range markdownPages(t, os.DirFS("../../../../docs/operations")) {
+		for _, block := range shellBlock.FindAllString(page.text, -1) {
+			blocks++
+			if found := shellFunction.FindString(block); found != "" && name != "cluster-directory.md" {
+				t.Errorf("docs/operations/%s defines a shell function, %q: show the commands, and say on which host to run them", name, found)
+			}
+		}
+	}
+	if blocks == 0 {
+		t.Error("found no commands")
+	}
+}
+
 // The tests have no macOS, so this looks for the usual features that its bash 3.2, make 3.81 and BSD tools lack.
 func TestBuildAndDemosAvoidNewerAndGNUFeatures(t *testing.T) {
 	shell := strings.Join([]string{
