@@ -78,7 +78,7 @@ func store(tx *state.Tx, old, e *Entry) *Entry {
 	}
 	Entries.Insert(tx, e)
 	recordUsage(tx, old, e)
-	recordChange(tx, e.Key, old, e)
+	recordWrite(tx, old, e)
 	return e
 }
 
@@ -111,13 +111,13 @@ func Remove(tx *state.Tx, key string) {
 		return
 	}
 	Entries.Delete(tx, e)
-	recordRemoval(tx, e)
+	recordRemoval(tx, e, nil)
 }
 
-// recordRemoval updates the quotas, the history and the tombstones for a deleted entry.
-func recordRemoval(tx *state.Tx, e *Entry) {
+// recordRemoval updates the quotas, the history and the tombstones for a deleted entry. hold is nil unless the delete is recursive.
+func recordRemoval(tx *state.Tx, e *Entry, hold *revision.TreeHold) {
 	recordUsage(tx, e, nil)
-	recordChange(tx, e.Key, e, nil)
+	recordDeletion(tx, e, hold)
 	if countsTombstones(tx) && Tombstones.Get(tx, e.Key) == nil {
 		quota.Keys.RecordTombstone(tx, e.Key, 1)
 	}
@@ -137,10 +137,7 @@ func RemoveTree(tx *state.Tx, prefix string) Removal {
 	var hold revision.TreeHold
 	Entries.DeleteFunc(tx, prefix, func(e *Entry) bool {
 		removal.Count++
-		if setting := revision.SettingFor(tx, e.Key); setting != nil {
-			hold.Pin(tx, setting, e.InitialRevision())
-		}
-		recordRemoval(tx, e)
+		recordRemoval(tx, e, &hold)
 		return true
 	})
 	hold.Finish(tx, quota.Keys.Enclosing(tx, prefix)) // a tenant cannot multiply its holds by deleting many prefixes

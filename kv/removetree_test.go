@@ -62,14 +62,11 @@ func TestRemoveTreeEqualsRemovingEachKey(t *testing.T) {
 	}
 	for _, prefix := range []string{"", "app/1", "app/123", "app/1234", "app/12345"} {
 		want := stateAfter(func(tx *state.Tx) {
-			var hold revision.TreeHold
 			for e := range kv.Entries.Prefix(tx, "id", prefix) {
-				if setting := revision.SettingFor(tx, e.Key); setting != nil {
-					hold.Pin(tx, setting, e.InitialRevision())
-				}
+				revision.Pin(tx, e.Key, e.InitialRevision())
 				kv.Remove(tx, e.Key)
 			}
-			hold.Finish(tx, prefix)
+			new(revision.TreeHold).Finish(tx, prefix)
 		})
 		if got := stateAfter(func(tx *state.Tx) { kv.RemoveTree(tx, prefix) }); !bytes.Equal(got, want) {
 			t.Errorf("prefix %q: the states differ", prefix)

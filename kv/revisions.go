@@ -23,22 +23,30 @@ func Overwrite(tx *state.Tx, e *Entry) {
 	store(tx, old, e)
 }
 
-// recordChange adds a revision if history is enabled for the key. old is nil for a new key, and e is nil for a deletion,
-// which must not have its tombstone yet.
-func recordChange(tx *state.Tx, key string, old, e *Entry) {
-	setting := revision.SettingFor(tx, key)
+// recordWrite adds a revision if history is enabled for the key. old is nil for a new key.
+func recordWrite(tx *state.Tx, old, e *Entry) {
+	setting := revision.SettingFor(tx, e.Key)
 	if setting == nil {
 		return
 	}
-	after := revision.Revision{Key: key, Op: revision.OpDelete}
-	if e != nil {
-		after = *e.InitialRevision()
-		after.Op = revision.OpSet
-	} else {
-		after.CreateIndex, after.AbsentSince = old.CreateIndex, ReapedUpTo(tx)
-		if t := Tombstones.Get(tx, key); t != nil {
-			after.AbsentSince = max(after.AbsentSince, t.Index)
-		}
-	}
+	after := *e.InitialRevision()
+	after.Op = revision.OpSet
 	setting.Record(tx, old.InitialRevision(), after)
+}
+
+// recordDeletion is recordWrite for a deleted key, which must not have its tombstone yet. hold is nil unless the delete is recursive.
+func recordDeletion(tx *state.Tx, old *Entry, hold *revision.TreeHold) {
+	setting := revision.SettingFor(tx, old.Key)
+	if setting == nil {
+		return
+	}
+	after := revision.Revision{Key: old.Key, Op: revision.OpDelete, CreateIndex: old.CreateIndex, AbsentSince: ReapedUpTo(tx)}
+	if t := Tombstones.Get(tx, old.Key); t != nil {
+		after.AbsentSince = max(after.AbsentSince, t.Index)
+	}
+	if hold == nil {
+		setting.Record(tx, old.InitialRevision(), after)
+		return
+	}
+	hold.Record(tx, setting, old.InitialRevision(), after)
 }

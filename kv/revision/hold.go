@@ -45,44 +45,45 @@ func Pin(tx *state.Tx, key string, current *Revision) {
 	if s == nil {
 		return
 	}
-	if u := s.usage(tx); !u.Bounded || u.HeldBytes < s.holdLimit() {
-		s.pin(tx, key, current)
+	if w := s.writer(tx); !w.used.Bounded || w.used.HeldBytes < s.holdLimit() {
+		w.open(key)
+		w.pin(current)
+		w.flush()
+		w.save()
 	}
 }
 
-func (s *Setting) pin(tx *state.Tx, key string, current *Revision) {
-	if s.usage(tx).Started == nil {
+// pin holds the state that the open key had before the current command.
+func (w *writer) pin(current *Revision) {
+	if w.used.Started == nil {
 		return
 	}
-	stored := recordsOf(tx, key)
-	if len(stored) == 0 && current != nil {
-		stored = append(stored, &record{Revision: *s.storable(tx, current), Prefix: s.Prefix})
+	if len(w.edited) == 0 && current != nil && current.Index < w.tx.Index() {
+		w.put(&record{Revision: *w.storable(current), Prefix: w.Prefix})
 	}
-	for _, r := range slices.Backward(stored) {
-		if r.Revision.Index < tx.Index() {
-			pinned := *r
-			pinned.Pinned, pinned.Overwritten, pinned.Class, pinned.Since = true, false, held, max(r.Since, s.now(tx))
-			put(tx, &pinned)
+	for i, r := range slices.Backward(w.edited) {
+		if r.Revision.Index < w.tx.Index() {
+			w.change(i, func(r *record) {
+				r.Pinned, r.Overwritten, r.Class, r.Since = true, false, held, max(r.Since, w.now())
+			})
 			return
 		}
 	}
 }
 
-// holdPrevious holds the value that next overwrites, in place of the one that the key's previous overwrite replaced. An import
-// thus stays revertible however it was sent, and a busy key holds one value. It updates stored, the key's records before next.
-func (s *Setting) holdPrevious(tx *state.Tx, stored []*record, next *Revision) {
-	for i, r := range stored {
+// holdPrevious holds the value of the open key that next overwrites, in place of the one that the key's previous overwrite replaced.
+// An import thus stays revertible however it was sent, and a busy key holds one value.
+func (w *writer) holdPrevious(next *Revision) {
+	for i, r := range w.edited {
 		if r.Overwritten {
-			stored[i] = s.release(tx, r)
+			w.endHold(i)
 		}
 	}
-	last := *stored[len(stored)-1]
-	if next.Deleted() || s.usage(tx).HeldBytes+last.Revision.heldSize()+next.heldSize() > s.holdLimit()/2 {
+	newest := len(w.edited) - 1
+	if next.Deleted() || w.used.HeldBytes+w.edited[newest].Revision.heldSize()+next.heldSize() > w.holdLimit()/2 {
 		return
 	}
-	last.Overwritten, last.Class = true, held
-	put(tx, &last)
-	stored[len(stored)-1] = &last
+	w.change(newest, func(r *record) { r.Overwritten, r.Class = true, held })
 }
 
 // HasEndedHold reports whether a revision has been held for HoldTime at now, in Unix nanoseconds.
@@ -93,16 +94,23 @@ func (s *Setting) HasEndedHold(tx *state.Tx, now int64) bool {
 
 // ReleaseOldest subjects the oldest held revision, which must exist, to the byte limit.
 func (s *Setting) ReleaseOldest(tx *state.Tx) {
-	s.release(tx, s.oldest(tx, held))
-	s.limitBytes(tx)
+	w := s.writer(tx)
+	w.release(s.oldest(tx, held))
+	w.limitBytes()
+	w.save()
 }
 
-// release ends the hold of a record and returns its new form. It evicts nothing.
-func (s *Setting) release(tx *state.Tx, r *record) *record {
-	released := *r
-	released.Pinned, released.Overwritten, released.Class = false, false, s.classOf(tx, &r.Revision)
-	put(tx, &released)
-	return &released
+// release ends the hold of a stored record. It evicts nothing.
+func (w *writer) release(r *record) {
+	w.open(r.Revision.Key)
+	i, _ := search(w.edited, r)
+	w.endHold(i)
+	w.flush()
+}
+
+// endHold ends the hold of the record of the open key at a position.
+func (w *writer) endHold(i int) {
+	w.change(i, func(r *record) { r.Pinned, r.Overwritten, r.Class = false, false, w.classOf(&r.Revision) })
 }
 
 // WithUsage returns a copy of the setting that has its Usage.

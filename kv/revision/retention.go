@@ -11,83 +11,87 @@ import (
 // Record stores a change of a key to which s applies. before is the previous value, or nil for a new key. after needs no index,
 // time or accessor. Of several changes in one transaction, the last one is retained.
 func (s *Setting) Record(tx *state.Tx, before *Revision, after Revision) {
-	tx.Grows()
-	now := s.now(tx)
-	before, after = s.storable(tx, before), *s.storable(tx, &after)
-	stored := recordsOf(tx, after.Key)
+	w := s.writer(tx)
+	w.open(after.Key)
+	w.record(before, after)
+	w.save()
+}
+
+// record is Record for the open key, which it flushes.
+func (w *writer) record(before *Revision, after Revision) {
+	w.tx.Grows()
+	before, after = w.storable(before), *w.storable(&after)
 	switch {
 	case before == nil:
-	case len(stored) == 0:
-		stored = append(stored, s.putInitial(tx, before))
+	case len(w.edited) == 0:
+		w.put(&record{Revision: *before, Prefix: w.Prefix, Since: w.now(), Class: w.classOf(before)})
 	default:
-		stored[len(stored)-1] = complete(tx, stored[len(stored)-1], before)
+		w.complete(before)
 	}
 	if before == nil || after.Deleted() || !before.SameState(&after) {
-		origin := tx.Origin()
-		after.Index, after.AccessorID, after.Author, after.Note = tx.Index(), origin.Accessor, origin.Author, origin.Note
-		after.Time = time.Unix(0, now).UTC().Format(time.RFC3339Nano)
-		s.append(tx, stored, &record{Revision: after, Prefix: s.Prefix, Since: now}, before == nil)
+		origin := w.tx.Origin()
+		after.Index, after.AccessorID, after.Author, after.Note = w.tx.Index(), origin.Accessor, origin.Author, origin.Note
+		after.Time = w.formatNow()
+		w.append(&record{Revision: after, Prefix: w.Prefix, Since: w.now()}, before == nil)
 	}
-	s.limitCount(tx, after.Key)
-	s.limitBytes(tx)
+	w.limitCount()
+	w.flush()
+	w.limitBytes()
+}
+
+// formatNow returns now as Revision.Time. The revisions of a writer share the string.
+func (w *writer) formatNow() string {
+	if w.time == "" {
+		w.time = time.Unix(0, w.now()).UTC().Format(time.RFC3339Nano)
+	}
+	return w.time
 }
 
 // complete updates a key's newest record with what its entry shows: a lock that came after the write, and a TTL that was not recorded.
-func complete(tx *state.Tx, newest *record, entry *Revision) *record {
-	lacksTTL := entry.TTLKnown && !newest.Revision.TTLKnown
-	lacksLock := entry.Locked && !newest.Revision.Locked
+func (w *writer) complete(entry *Revision) {
+	newest := len(w.edited) - 1
+	lacksTTL := entry.TTLKnown && !w.edited[newest].Revision.TTLKnown
+	lacksLock := entry.Locked && !w.edited[newest].Revision.Locked
 	if !lacksTTL && !lacksLock {
-		return newest
-	}
-	updated := *newest
-	updated.Revision.TTL, updated.Revision.TTLKnown = entry.TTL, true
-	updated.Revision.Locked = entry.Locked || newest.Revision.Locked
-	put(tx, &updated)
-	return &updated
-}
-
-// now returns the time of the current command. A write that was in flight while history was being enabled has none.
-func (s *Setting) now(tx *state.Tx) int64 { return cmp.Or(tx.Origin().Time, s.usage(tx).Enabled) }
-
-func (s *Setting) usage(tx *state.Tx) *usage { return usages.Get(tx, exact(s.Prefix)) }
-
-func (s *Setting) putInitial(tx *state.Tx, initial *Revision) *record {
-	r := &record{Revision: *initial, Prefix: s.Prefix, Since: s.now(tx), Class: s.classOf(tx, initial)}
-	put(tx, r)
-	return r
-}
-
-// append stores next as the successor of a key's stored records. created says that the key does not exist now.
-func (s *Setting) append(tx *state.Tx, stored []*record, next *record, created bool) {
-	undo := s.usage(tx).Started != nil
-	next.Created, next.Class = undo && created, s.classOf(tx, &next.Revision)
-	if len(stored) == 0 {
-		put(tx, next)
 		return
 	}
-	last := *stored[len(stored)-1]
-	sameEntry := last.Revision.Index == next.Revision.Index // then next replaces last
-	next.Since = max(next.Since, last.Since)                // keeps a key's revisions in eviction order if the clock goes back
-	last.Since = next.Since
-	if undo && sameEntry {
-		next.Created, next.Recreated = last.Created, last.Recreated || (created && !last.Created)
-	} else if undo {
-		last.Replaced = next.Revision.Index
+	w.change(newest, func(r *record) {
+		r.Revision.TTL, r.Revision.TTLKnown = entry.TTL, true
+		r.Revision.Locked = entry.Locked || r.Revision.Locked
+	})
+}
+
+// append adds next as the successor of the open key's records. created says that the key does not exist now.
+func (w *writer) append(next *record, created bool) {
+	undo := w.used.Started != nil
+	next.Created, next.Class = undo && created, w.classOf(&next.Revision)
+	if len(w.edited) == 0 {
+		w.put(next)
+		return
 	}
-	if last.Class == held && !last.Pinned {
-		last.Class = s.classOf(tx, &last.Revision)
-	}
-	put(tx, &last)
-	stored[len(stored)-1] = &last
-	replacesValue := !created && !sameEntry && !last.Pinned
-	if undo && replacesValue && s.usage(tx).Bounded {
-		s.holdPrevious(tx, stored, &next.Revision)
+	newest := len(w.edited) - 1
+	sameEntry := w.edited[newest].Revision.Index == next.Revision.Index // then next replaces that record
+	w.change(newest, func(last *record) {
+		next.Since = max(next.Since, last.Since) // keeps a key's revisions in eviction order if the clock goes back
+		last.Since = next.Since
+		if undo && sameEntry {
+			next.Created, next.Recreated = last.Created, last.Recreated || (created && !last.Created)
+		} else if undo {
+			last.Replaced = next.Revision.Index
+		}
+		if last.Class == held && !last.Pinned {
+			last.Class = w.classOf(&last.Revision)
+		}
+	})
+	replacesValue := !created && !sameEntry && !w.edited[newest].Pinned
+	if undo && replacesValue && w.used.Bounded {
+		w.holdPrevious(&next.Revision)
 	}
 	// The newest record must outlive the held ones, because it stands for the key's current state.
-	if slices.ContainsFunc(stored, func(r *record) bool { return r.Pinned || r.Overwritten }) {
+	if slices.ContainsFunc(w.edited, func(r *record) bool { return r.Pinned || r.Overwritten }) {
 		next.Class = held
 	}
-	put(tx, next)
+	w.put(next)
 }
 
 // SetOp changes the Op of the revision that the current command recorded for a key, if any.
@@ -110,17 +114,29 @@ func (s *Setting) Enable(tx *state.Tx, now int64) {
 		usages.Insert(tx, u)
 	}
 	settings.Insert(tx, s)
-	for r := range records.Prefix(tx, "id", escape(s.Prefix)) {
-		if len(r.Prefix) < len(s.Prefix) {
-			moved := *r
-			moved.Prefix = s.Prefix
-			put(tx, &moved)
+	all := writers{}
+	w := all.of(tx, s.Prefix)
+	for stored := range s.keys(tx) {
+		w.edit(stored)
+		if previous := stored[0].Prefix; previous != s.Prefix {
+			w.takeOver(all.of(tx, previous))
 		}
+		w.limitCount()
+		w.flush()
 	}
-	for r := range Newest(tx, s.Prefix) {
-		SettingFor(tx, r.Key).limitCount(tx, r.Key)
+	w.limitBytes()
+	all.save()
+}
+
+// takeOver moves the records of the open key from the setting of a shorter prefix.
+func (w *writer) takeOver(from *writer) {
+	for i, r := range w.edited {
+		from.count(r, -1)
+		moved := *r
+		moved.Prefix = w.Prefix
+		w.edited[i] = &moved
+		w.count(&moved, 1)
 	}
-	s.limitBytes(tx)
 }
 
 // Disable removes the setting and the revisions to which it applied.
@@ -141,9 +157,12 @@ func Purge(tx *state.Tx, key string, recurse bool) {
 	if recurse {
 		id = escape(key)
 	}
+	all := writers{}
 	for r := range records.Prefix(tx, "id", id) {
-		remove(tx, r)
+		records.Delete(tx, r)
+		all.of(tx, r.Prefix).countRemoval(r)
 	}
+	all.save()
 }
 
 // HasExpired reports whether a revision is older than MaxAge at now, in Unix nanoseconds.
@@ -155,9 +174,12 @@ func (s *Setting) HasExpired(tx *state.Tx, now int64) bool {
 
 // EvictOldest removes the oldest revision, which must exist.
 func (s *Setting) EvictOldest(tx *state.Tx) {
-	r := s.oldest(tx, ordinary, large, held)
-	remove(tx, r)
-	dropLeadingDeletions(tx, recordsOf(tx, r.Revision.Key))
+	w, oldest := s.writer(tx), s.oldest(tx, ordinary, large, held)
+	w.open(oldest.Revision.Key)
+	w.removeFunc(func(r *record) bool { return r == oldest })
+	w.removeBefore(0)
+	w.flush()
+	w.save()
 }
 
 // oldest returns the oldest record of the given classes, or nil.
@@ -172,109 +194,50 @@ func (s *Setting) oldest(tx *state.Tx, classes ...class) (oldest *record) {
 }
 
 // classOf returns the class of a record that is not held. A record is large if a few keys of its size could fill the history.
-func (s *Setting) classOf(tx *state.Tx, r *Revision) class {
+func (w *writer) classOf(r *Revision) class {
 	const minLarge, keys = 1024, 32
-	if r.Size() > max(minLarge, s.MaxBytes/int64(s.MaxRevisions)/keys) && s.usage(tx).Started != nil {
+	if r.Size() > max(minLarge, w.MaxBytes/int64(w.MaxRevisions)/keys) && w.used.Started != nil {
 		return large
 	}
 	return ordinary
 }
 
-func (s *Setting) limitBytes(tx *state.Tx) {
-	for u := s.usage(tx); u.Bytes-u.HeldBytes > s.MaxBytes; u = s.usage(tx) {
-		victim := s.oldest(tx, ordinary, large)
-		if u.LargeBytes > s.MaxBytes/2 {
-			victim = s.oldest(tx, large)
+// limitBytes evicts records until they fit MaxBytes. No key may be open.
+func (w *writer) limitBytes() {
+	for w.used.Bytes-w.used.HeldBytes > w.MaxBytes {
+		if w.used.LargeBytes > w.MaxBytes/2 {
+			w.evict(w.oldest(w.tx, large))
+		} else {
+			w.evict(w.oldest(w.tx, ordinary, large))
 		}
-		s.evict(tx, victim)
 	}
 }
 
 // evict removes a record for the byte limit, with the older ones of its key that are not held.
-func (s *Setting) evict(tx *state.Tx, victim *record) {
-	var count uint64
-	for _, r := range recordsOf(tx, victim.Revision.Key) {
-		if r == victim || (r.Revision.Index < victim.Revision.Index && r.Class != held) {
-			remove(tx, r)
-			count++
-		}
-	}
-	dropLeadingDeletions(tx, recordsOf(tx, victim.Revision.Key))
-	if s.usage(tx).Started != nil {
-		now := s.now(tx)
-		changeUsage(tx, s.Prefix, func(u *usage) { u.Evicted, u.EvictedAt = u.Evicted+count, max(u.EvictedAt, now) })
-	}
-}
-
-func (s *Setting) limitCount(tx *state.Tx, key string) {
-	stored := recordsOf(tx, key)
-	excess := max(0, len(stored)-s.MaxRevisions)
-	for _, r := range stored[:excess] {
-		remove(tx, r)
-	}
-	dropLeadingDeletions(tx, stored[excess:])
-}
-
-// dropLeadingDeletions removes deletions that no value precedes, so that every deleted key with revisions can be restored. stored
-// holds the records of one key.
-func dropLeadingDeletions(tx *state.Tx, stored []*record) {
-	for _, r := range stored {
-		if !r.Revision.Deleted() {
-			return
-		}
-		remove(tx, r)
-	}
-}
-
-func put(tx *state.Tx, r *record) {
-	old := records.Get(tx, r.id())
-	if old != nil && old.Prefix != r.Prefix {
-		changeUsage(tx, old.Prefix, func(u *usage) { u.add(old, -1) })
-		old = nil
-	}
-	records.Insert(tx, r)
-	changeUsage(tx, r.Prefix, func(u *usage) {
-		if old != nil {
-			u.add(old, -1)
-		}
-		u.add(r, 1)
+func (w *writer) evict(victim *record) {
+	w.open(victim.Revision.Key)
+	count := w.removeFunc(func(r *record) bool {
+		return r == victim || (r.Revision.Index < victim.Revision.Index && r.Class != held)
 	})
-}
-
-func remove(tx *state.Tx, r *record) {
-	records.Delete(tx, r)
-	changeUsage(tx, r.Prefix, func(u *usage) {
-		u.add(r, -1)
-		if u.Started == nil {
-			return
-		}
-		if r.Recreated || (r.Revision.Deleted() && !r.Created) {
-			u.Horizon = max(u.Horizon, r.Revision.Index)
-		}
-		if m := r.Revision.mark(); m != nil && (u.Removed == nil || m.Index > u.Removed.Index) {
-			u.Removed = m
-		}
-	})
-}
-
-func changeUsage(tx *state.Tx, prefix string, change func(*usage)) {
-	u := *usages.Get(tx, exact(prefix))
-	change(&u)
-	usages.Insert(tx, &u)
-}
-
-// add counts a record, or with a sign of -1 stops counting it.
-func (u *usage) add(r *record, sign int64) {
-	size := r.Revision.Size()
-	if r.Class == held && u.Bounded {
-		size = r.Revision.heldSize()
+	w.removeBefore(0)
+	w.flush()
+	if w.used.Started != nil {
+		w.used.Evicted += uint64(count)
+		w.used.EvictedAt = max(w.used.EvictedAt, w.now())
 	}
-	size *= sign
-	u.Bytes += size
-	switch r.Class {
-	case large:
-		u.LargeBytes += size
-	case held:
-		u.HeldBytes += size
+}
+
+// limitCount removes the records of the open key that exceed MaxRevisions.
+func (w *writer) limitCount() { w.removeBefore(max(0, len(w.edited)-w.MaxRevisions)) }
+
+// removeBefore removes the records of the open key before a position. It also removes the deletions that no value precedes then, so
+// that every deleted key with revisions can be restored.
+func (w *writer) removeBefore(first int) {
+	for first < len(w.edited) && w.edited[first].Revision.Deleted() {
+		first++
 	}
+	for _, r := range w.edited[:first] {
+		w.countRemoval(r)
+	}
+	w.edited = slices.Delete(w.edited, 0, first)
 }

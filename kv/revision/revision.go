@@ -60,8 +60,8 @@ func (r *Revision) SameState(other *Revision) bool {
 }
 
 // storable returns a revision without the fields that the setting does not store yet. It returns nil for nil.
-func (s *Setting) storable(tx *state.Tx, r *Revision) *Revision {
-	if r == nil || s.usage(tx).Bounded {
+func (w *writer) storable(r *Revision) *Revision {
+	if r == nil || w.used.Bounded {
 		return r
 	}
 	stripped := *r
@@ -73,10 +73,12 @@ func (s *Setting) storable(tx *state.Tx, r *Revision) *Revision {
 // Deleted reports whether the revision removed the key.
 func (r *Revision) Deleted() bool { return r.Op == OpDelete || r.Op == OpExpire }
 
+// revisionOverhead is the Size of an empty revision.
+const revisionOverhead = 256
+
 // Size is what the revision counts towards Setting.MaxBytes. Eviction depends on it, so it must never change.
 func (r *Revision) Size() int64 {
-	const overhead = 256
-	return int64(len(r.Key) + len(r.Value) + len(r.Author) + len(r.Note) + overhead)
+	return int64(len(r.Key) + len(r.Value) + len(r.Author) + len(r.Note) + revisionOverhead)
 }
 
 // A Setting enables history for the keys under a prefix. The longest matching prefix applies.
@@ -151,12 +153,15 @@ var (
 	settings = state.NewTable("kv-history-settings", func(s *Setting) string { return exact(s.Prefix) })
 	usages   = state.NewTable("kv-history-usage", func(u *usage) string { return exact(u.Prefix) })
 	records  = state.NewTable("kv-history", (*record).id,
-		state.Index[record]{Name: "age", Keys: state.One(func(r *record) string {
-			return classKey(r.Prefix, r.Class) + sortable(uint64(r.Since)) + sortable(r.Revision.Index)
-		})})
+		state.Index[record]{Name: "age", Keys: state.One((*record).age)})
 )
 
 func (r *record) id() string { return recordID(r.Revision.Key, r.Revision.Index) }
+
+// age returns the key of the age index, which begins with classKey.
+func (r *record) age() string {
+	return escape(r.Prefix) + keyEnd + string([]byte{byte(r.Class)}) + sortable(uint64(r.Since)) + sortable(r.Revision.Index)
+}
 
 func recordID(key string, index uint64) string { return escape(key) + keyEnd + sortable(index) }
 
@@ -167,7 +172,9 @@ const keyEnd = "\x00\x00"
 func escape(prefix string) string { return strings.ReplaceAll(prefix, "\x00", "\x00\x01") }
 func exact(key string) string     { return escape(key) + keyEnd }
 
-func classKey(prefix string, c class) string { return exact(prefix) + string([]byte{byte(c)}) }
+func classKey(prefix string, c class) string {
+	return escape(prefix) + keyEnd + string([]byte{byte(c)})
+}
 
 func sortable(n uint64) string { return string(binary.BigEndian.AppendUint64(make([]byte, 0, 8), n)) }
 
@@ -237,6 +244,29 @@ func Newest(tx *state.Tx, prefix string) iter.Seq[*Revision] {
 		}
 		if last != nil {
 			yield(last)
+		}
+	}
+}
+
+// keys yields the records of each key to which the setting applies, or would apply once it is enabled. They are oldest first, and
+// the slice is reused.
+func (s *Setting) keys(tx *state.Tx) iter.Seq[[]*record] {
+	return func(yield func([]*record) bool) {
+		var ofKey []*record
+		for r := range records.Prefix(tx, "id", escape(s.Prefix)) {
+			if len(r.Prefix) > len(s.Prefix) {
+				continue
+			}
+			if len(ofKey) > 0 && ofKey[0].Revision.Key != r.Revision.Key {
+				if !yield(ofKey) {
+					return
+				}
+				ofKey = ofKey[:0]
+			}
+			ofKey = append(ofKey, r)
+		}
+		if len(ofKey) > 0 {
+			yield(ofKey)
 		}
 	}
 }

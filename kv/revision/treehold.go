@@ -8,22 +8,26 @@ import (
 	"lictor/internal/state"
 )
 
-// A TreeHold holds the keys of one recursive delete. Under each setting, it holds all of them or none.
+// A TreeHold records one recursive delete, and holds its keys. Under each setting, it holds all of them or none.
 type TreeHold struct {
+	writers writers
 	hasRoom map[string]bool // by the prefix of the setting, as of the first key
 }
 
-// Pin holds the state of a key that the current command deletes next. s is the key's setting.
-func (h *TreeHold) Pin(tx *state.Tx, s *Setting, current *Revision) {
-	if h.hasRoom == nil {
-		h.hasRoom = map[string]bool{}
+// Record is Setting.Record for a key that the recursive delete removes. It first holds the state of the key.
+func (h *TreeHold) Record(tx *state.Tx, s *Setting, before *Revision, after Revision) {
+	if h.writers == nil {
+		h.writers, h.hasRoom = writers{}, map[string]bool{}
 	}
-	if _, decided := h.hasRoom[s.Prefix]; !decided {
+	if h.writers[s.Prefix] == nil {
 		h.hasRoom[s.Prefix] = s.hasRoomForTree(tx)
 	}
+	w := h.writers.of(tx, s.Prefix)
+	w.open(after.Key)
 	if h.hasRoom[s.Prefix] {
-		s.pin(tx, current.Key, current)
+		w.pin(before)
 	}
+	w.record(before, after)
 }
 
 func (s *Setting) hasRoomForTree(tx *state.Tx) bool {
@@ -56,8 +60,9 @@ func CountReleased(tx *state.Tx, prefix string, deleted iter.Seq[*Revision]) (n 
 	return n
 }
 
-// Finish enforces the hold limit after the last key. It ends holds only under the prefix scope, which includes the deleted one.
+// Finish must follow the last key. It enforces the hold limit, but ends holds only under the prefix scope, which includes the deleted one.
 func (h *TreeHold) Finish(tx *state.Tx, scope string) {
+	h.writers.save()
 	for _, s := range Settings(tx) {
 		if !s.usage(tx).Bounded {
 			s.limitAllHeld(tx)
@@ -77,10 +82,12 @@ func (s *Setting) limitHeldUnder(tx *state.Tx, prefix string) {
 	if size <= limit {
 		return
 	}
-	for r := range s.excessHolds(tx, prefix, size, s.now(tx)) {
-		s.release(tx, r)
+	w := s.writer(tx)
+	for r := range s.excessHolds(tx, prefix, size, w.now()) {
+		w.release(r)
 	}
-	s.limitBytes(tx)
+	w.limitBytes()
+	w.save()
 }
 
 func (s *Setting) heldBytesUnder(tx *state.Tx, prefix string) (size int64) {
@@ -118,7 +125,8 @@ func (s *Setting) excessHolds(tx *state.Tx, prefix string, size, now int64) iter
 // limitAllHeld is the rule before StartBounds: it releases earlier commands, oldest first, wherever the current one deleted.
 func (s *Setting) limitAllHeld(tx *state.Tx) {
 	var releasing int64 // the time of the command whose revisions are being released
-	for r := s.oldest(tx, held); r != nil && r.Since < s.now(tx); r = s.oldest(tx, held) {
+	now := s.writer(tx).now()
+	for r := s.oldest(tx, held); r != nil && r.Since < now; r = s.oldest(tx, held) {
 		if r.Since != releasing && s.usage(tx).HeldBytes <= s.holdLimit() {
 			return
 		}
