@@ -125,7 +125,7 @@ func (d *destructiveLog) disableHistory(ctx context.Context, az acl.Authorizer, 
 func (d *destructiveLog) enableHistory(ctx context.Context, az acl.Authorizer, s *revision.Setting) (bool, error) {
 	before := d.db.ReadUnwatched()
 	done, err := d.services.kvHistory.Enable(ctx, az, s)
-	if err == nil {
+	if revision.SettingAt(before, s.Prefix) != revision.SettingAt(d.db.ReadUnwatched(), s.Prefix) { // a failed request may have taken some steps
 		d.record(callerOf(ctx, az), "lowered the limits of KV history", d.lostRevisions(before, s.Prefix), "prefix", s.Prefix)
 	}
 	return done, err
