@@ -2,6 +2,7 @@ package kv
 
 import (
 	"encoding/json"
+	"strings"
 
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
@@ -56,14 +57,14 @@ func (s *Service) Details(tx *state.Tx, az acl.Authorizer, q *Keys) (DetailList,
 		case !inFolder:
 			l.Rows = append(l.Rows, e.details(unwatched))
 		case len(l.Rows) == 0 || l.Rows[len(l.Rows)-1].Key != folder:
-			l.Rows = append(l.Rows, Details{Key: folder, Folder: true})
+			l.Rows = append(l.Rows, Details{Key: strings.Clone(folder), Folder: true})
 		}
 	})
 	return l, max(index, revision.Watch(tx, q.Prefix)), nil
 }
 
 func (e *Entry) details(tx *state.Tx) Details {
-	d := Details{Key: e.Key, Size: len(e.Value), Flags: e.Flags, Session: e.Session, TTL: e.TTL, ModifyIndex: e.ModifyIndex}
+	d := Details{Key: strings.Clone(e.Key), Size: len(e.Value), Flags: e.Flags, Session: e.Session, TTL: e.TTL, ModifyIndex: e.ModifyIndex}
 	if r := revision.Latest(tx, e.Key); r != nil && !r.Deleted() {
 		d.Time, d.AccessorID, d.Author, d.Note = r.Time, r.AccessorID, r.Author, r.Note
 	}

@@ -14,16 +14,16 @@ var entryPacking = state.Packing[Entry]{
 		}
 		return append(append(fields, e.Session...), e.TTL...), e.Value
 	},
-	Unpack: func(key string, fields, payload []byte) *Entry {
+	Unpack: func(e *Entry, key string, fields, payload []byte) {
 		next := func() uint64 {
 			n, size := binary.Uvarint(fields)
 			fields = fields[size:]
 			return n
 		}
-		e := &Entry{Key: key, Value: payload, CreateIndex: next(), ModifyIndex: next(), LockIndex: next(), Flags: next()}
+		e.Key, e.Value = key, payload
+		e.CreateIndex, e.ModifyIndex, e.LockIndex, e.Flags = next(), next(), next(), next()
 		sessionLen := next()
 		e.Session, e.TTL = string(fields[:sessionLen]), string(fields[sessionLen:])
-		return e
 	},
 }
 
@@ -32,8 +32,8 @@ var tombstonePacking = state.Packing[Tombstone]{
 	Pack: func(fields []byte, t *Tombstone) (_, payload []byte) {
 		return binary.AppendUvarint(fields, t.Index), nil
 	},
-	Unpack: func(key string, fields, _ []byte) *Tombstone {
-		index, _ := binary.Uvarint(fields)
-		return &Tombstone{Key: key, Index: index}
+	Unpack: func(t *Tombstone, key string, fields, _ []byte) {
+		t.Key = key
+		t.Index, _ = binary.Uvarint(fields)
 	},
 }

@@ -15,8 +15,10 @@ func TestPackingKeepsEveryField(t *testing.T) {
 	}
 	for _, e := range []Entry{full, {Key: "k"}, {Key: "k", TTL: "1s"}, {Key: "k", Session: "s"}} {
 		fields, payload := entryPacking.Pack(nil, &e)
-		if got := entryPacking.Unpack(e.Key, fields, payload); !reflect.DeepEqual(*got, e) {
-			t.Errorf("got %+v, want %+v", *got, e)
+		got := full // Scan reuses its row
+		entryPacking.Unpack(&got, e.Key, fields, payload)
+		if !reflect.DeepEqual(got, e) {
+			t.Errorf("got %+v, want %+v", got, e)
 		}
 	}
 }

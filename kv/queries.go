@@ -174,7 +174,7 @@ func (s *Service) Keys(tx *state.Tx, az acl.Authorizer, q *Keys) (KeyList, uint6
 		revision = revision*multiplier + e.ModifyIndex
 		k, _ := q.folderOf(e.Key)
 		if n := len(keys); n == 0 || keys[n-1] != k {
-			keys = append(keys, k)
+			keys = append(keys, strings.Clone(k))
 		}
 	})
 	return KeyList{keys, filtered, revision}, index, nil
@@ -188,15 +188,16 @@ func (q *Keys) folderOf(key string) (folder string, found bool) {
 	return key, false
 }
 
-// walkPrefix calls visit for each entry under a prefix and returns the index of the last write or deletion there.
+// walkPrefix calls visit for each entry under a prefix and returns the index of the last write or deletion there. visit must
+// not retain the entry, and must clone its key to retain that.
 func walkPrefix(tx *state.Tx, prefix string, visit func(*Entry)) uint64 {
 	var index uint64
-	for e := range Entries.Prefix(tx, "id", prefix) {
+	for e := range Entries.Scan(tx, prefix) {
 		index = max(index, e.ModifyIndex)
 		visit(e)
 	}
 	unwatched := tx.Unwatched() // the watch on the entries already covers deletions
-	for t := range Tombstones.Prefix(unwatched, "id", prefix) {
+	for t := range Tombstones.Scan(unwatched, prefix) {
 		index = max(index, t.Index)
 	}
 	if index == 0 {

@@ -8,7 +8,7 @@ import (
 )
 
 // A PackedTable is a Table for millions of rows. It stores them encoded, several to a bucket, which saves about 200 bytes a row and
-// leaves the garbage collector one pointer to follow. In exchange, each read allocates its row.
+// leaves the garbage collector one pointer to follow. In exchange, each read but Scan allocates its row.
 //
 // The primary tree maps prefixes to buckets (a burst trie: Heinz, Zobel and Williams, 2002). The bucket of a node without children
 // holds all keys that start with its prefix. The bucket of any other node holds only the key that equals its prefix.
@@ -22,8 +22,15 @@ type PackedTable[T any] struct {
 type Packing[T any] struct {
 	// Pack appends all fields except the key and the payload to fields. The payload is retained without a copy.
 	Pack func(fields []byte, row *T) (_, payload []byte)
-	// Unpack reverses Pack. It must not retain fields.
-	Unpack func(key string, fields, payload []byte) *T
+	// Unpack reverses Pack, and sets every field of row. It must not retain fields.
+	Unpack func(row *T, key string, fields, payload []byte)
+}
+
+// unpack returns a record as a new row.
+func (p *PackedTable[T]) unpack(key string, r record) *T {
+	row := new(T)
+	p.packing.Unpack(row, key, r.fields, r.payload)
+	return row
 }
 
 // Packed turns a table into a PackedTable. Call it in the table's declaration. As a method of Table, it would add a copy of
@@ -56,7 +63,7 @@ func (p *PackedTable[T]) Get(tx *Tx, key string) *T {
 	}
 	tx.watchKey(keyWatch{slot: slot, key: key}, &l.changed)
 	if r, found := l.row.(*bucket).search(key); found {
-		return p.packing.Unpack(key, r.fields, r.payload)
+		return p.unpack(key, r)
 	}
 	return nil
 }
@@ -74,11 +81,58 @@ func (p *PackedTable[T]) Prefix(tx *Tx, index, prefix string) iter.Seq[*T] {
 	if index != "id" {
 		return p.table.Prefix(tx, index, prefix)
 	}
-	subtree, deepest := p.buckets(tx, prefix)
-	tx.watchKey(keyWatch{slot: p.table.slot(tx), key: prefix, prefix: true}, &deepest.changed)
+	subtree := p.watchBuckets(tx, prefix)
 	return func(yield func(*T) bool) {
 		subtree.walk(p.rows(tx.work, func(key string) bool { return strings.HasPrefix(key, prefix) }, yield))
 	}
+}
+
+// keyChunk limits the memory that Scan allocates for several keys at once, in bytes.
+const keyChunk = 4 << 10
+
+// Scan is Prefix on the primary index, for a caller that retains few rows. It allocates none: it overwrites the same row each time,
+// and neighboring keys share their memory. Clone a key to retain it.
+func (p *PackedTable[T]) Scan(tx *Tx, prefix string) iter.Seq[*T] {
+	subtree := p.watchBuckets(tx, prefix)
+	return func(yield func(*T) bool) {
+		var row T
+		var keys strings.Builder
+		subtree.walk(func(stored any) bool {
+			b := stored.(*bucket)
+			for r := range b.all() {
+				key := joinKey(&keys, b.prefix, r.suffix)
+				if !strings.HasPrefix(key, prefix) {
+					continue
+				}
+				tx.work.Count(max(fairqueue.RowCost, len(r.payload)))
+				p.packing.Unpack(&row, key, r.fields, r.payload)
+				if !yield(&row) {
+					return false
+				}
+			}
+			return true
+		})
+	}
+}
+
+// joinKey returns a key that it has appended to chunk. It replaces a full chunk with a larger one, up to keyChunk.
+func joinKey(chunk *strings.Builder, prefix string, suffix []byte) string {
+	if size := len(prefix) + len(suffix); size > chunk.Cap()-chunk.Len() {
+		size = max(size, min(2*chunk.Cap(), keyChunk))
+		chunk.Reset()
+		chunk.Grow(size)
+	}
+	start := chunk.Len()
+	chunk.WriteString(prefix)
+	chunk.Write(suffix)
+	return chunk.String()[start:]
+}
+
+// watchBuckets is buckets, and watches the prefix.
+func (p *PackedTable[T]) watchBuckets(tx *Tx, prefix string) *node {
+	subtree, deepest := p.buckets(tx, prefix)
+	tx.watchKey(keyWatch{slot: p.table.slot(tx), key: prefix, prefix: true}, &deepest.changed)
+	return subtree
 }
 
 // Count returns the number of rows whose primary key starts with prefix. It does not unpack them, and it is not watched.
@@ -128,7 +182,7 @@ func (p *PackedTable[T]) rows(w *fairqueue.Work, match func(key string) bool, yi
 				continue
 			}
 			w.Count(max(fairqueue.RowCost, len(r.payload)))
-			if !yield(p.packing.Unpack(key, r.fields, r.payload)) {
+			if !yield(p.unpack(key, r)) {
 				return false
 			}
 		}
@@ -165,7 +219,7 @@ func (p *PackedTable[T]) replace(e *edit, slot int, key string, row *T) (old *T)
 	}
 	r, found := b.search(key)
 	if found {
-		old = p.packing.Unpack(key, r.fields, r.payload)
+		old = p.unpack(key, r)
 	}
 	fields, payload := p.packing.Pack(e.scratch[:0], row)
 	e.scratch = appendRecord(fields, key[len(b.prefix):], fields)
@@ -198,7 +252,7 @@ func (p *PackedTable[T]) Delete(tx *Tx, row *T) {
 	if !found {
 		return
 	}
-	p.table.reindex(tx, key, p.packing.Unpack(key, r.fields, r.payload), nil)
+	p.table.reindex(tx, key, p.unpack(key, r), nil)
 	e.announce(slot, key)
 	if b.len() == 1 {
 		e.delete(slot, b.prefix)
@@ -218,7 +272,7 @@ func (p *PackedTable[T]) DeleteFunc(tx *Tx, prefix string, remove func(*T) bool)
 		rest := &bucket{prefix: b.prefix}
 		for r := range b.all() {
 			key := b.prefix + string(r.suffix)
-			old := p.packing.Unpack(key, r.fields, r.payload)
+			old := p.unpack(key, r)
 			if strings.HasPrefix(key, prefix) && remove(old) {
 				p.table.reindex(tx, key, old, nil)
 				e.announce(slot, key)

@@ -39,9 +39,9 @@ func newPackedPets() *state.PackedTable[pet] {
 			}
 			return binary.AppendUvarint(fields, uint64(p.Age)), payload
 		},
-		Unpack: func(key string, fields, payload []byte) *pet {
+		Unpack: func(p *pet, key string, fields, payload []byte) {
 			age, _ := binary.Uvarint(fields)
-			return &pet{Name: key, Age: int(age), Kind: cmp.Or(string(payload), "0")}
+			*p = pet{Name: key, Age: int(age), Kind: cmp.Or(string(payload), "0")}
 		},
 	})
 }
@@ -95,6 +95,29 @@ func TestPackedTableCount(t *testing.T) {
 	}
 	if allocs := testing.AllocsPerRun(10, func() { pets.Count(tx, "") }); allocs > 2 {
 		t.Errorf("counting all rows takes %v allocations, want at most 2", allocs)
+	}
+}
+
+func TestPackedTableScan(t *testing.T) {
+	random, pets := rand.New(rand.NewPCG(1, 3)), newPackedPets()
+	db := open(t, pets)
+	for step := range uint64(200) {
+		name := randomName(random)
+		prefix := name[:random.IntN(len(name)+1)]
+		tx := db.Read()
+		var got []*pet
+		for p := range pets.Scan(tx, prefix) {
+			got = append(got, new(*p))
+		}
+		if want := slices.Collect(pets.Prefix(tx.Unwatched(), "id", prefix)); !reflect.DeepEqual(got, want) {
+			t.Fatalf("the %d rows with prefix %.40q differ from the %d of Prefix", len(got), prefix, len(want))
+		}
+		write := db.Write(step + 1)
+		pets.Insert(write, &pet{Name: name, Kind: fmt.Sprint(step % 3), Age: int(step)})
+		write.Commit()
+		if !tx.Watch().Fired() {
+			t.Fatalf("a write under %.40q did not fire the watch", prefix)
+		}
 	}
 }
 
