@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// MaxDeleteSize limits what one request deletes. A key without KV history has size 1. Servers apply nothing else meanwhile,
-	// and after five seconds they count as stalled.
-	MaxDeleteSize = 1_000_000
+	// MaxDeleteSize limits what one request deletes. A key without KV history has size 1, and so has a held revision that the delete
+	// releases. Servers apply nothing else meanwhile, and after five seconds they count as stalled, so the limit must suit small hosts.
+	MaxDeleteSize = 250_000
 	// historyWeight is the size of a key with KV history, whose deletion stores two revisions.
 	historyWeight = 5
-	// revisionWeight is the size of a revision that a command removes.
+	// revisionWeight is the size of a revision that is purged, or whose history is disabled.
 	revisionWeight = 2
 )
 
@@ -54,8 +54,9 @@ func (l *DeleteLimiter) AdmitTrees(ctx context.Context, az acl.Authorizer, prefi
 				held += revision.CountReleased(tx, prefix, currentRevisions(tx, prefix))
 			}
 		}
-		const advice = "Delete longer prefixes in separate requests, such as the subfolders that 'lictor kv get -keys PREFIX' lists"
-		size := keys + (historyWeight-1)*withHistory + revisionWeight*held
+		const advice = "Delete longer prefixes in separate requests, such as the subfolders that 'lictor kv get -keys PREFIX' lists, " +
+			"or the prefix with each character that follows it"
+		size := keys + (historyWeight-1)*withHistory + held
 		switch {
 		case size <= l.maxSize:
 			return size, nil
@@ -63,7 +64,7 @@ func (l *DeleteLimiter) AdmitTrees(ctx context.Context, az acl.Authorizer, prefi
 			return 0, rpc.Errorf(rpc.Invalid, "Cannot delete %d keys at once: the limit is %d. %s", keys, l.maxSize, advice)
 		}
 		return 0, rpc.Errorf(rpc.Invalid, "Cannot delete %d keys at once: the limit is %d, but %d keys with KV history count as %d each, "+
-			"and %d held revisions as %d each. %s", keys, l.maxSize, withHistory, historyWeight, held, revisionWeight, advice)
+			"and %d held revisions count too. %s", keys, l.maxSize, withHistory, historyWeight, held, advice)
 	})
 }
 

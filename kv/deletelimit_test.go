@@ -12,6 +12,7 @@ import (
 	"lictor/internal/acl"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/tier"
 	"lictor/kv"
 	"lictor/kv/revision"
 )
@@ -83,13 +84,61 @@ func TestOnlyReleasedRevisionsCountTowardsADelete(t *testing.T) {
 		kv.RemoveTree(tx, "app/")
 		kv.Entries.Insert(tx, &kv.Entry{Key: "app/new", Value: make([]byte, c.newMiB<<20)})
 		tx.Commit()
-		done, err := kv.NewDeleteLimiter(db, 100).AdmitTrees(t.Context(), acl.AllowAll(), c.prefix)
+		done, err := kv.NewDeleteLimiter(db, 50).AdmitTrees(t.Context(), acl.AllowAll(), c.prefix)
 		if err == nil {
 			done()
 		}
 		if (err != nil) != (c.refusal != "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
 			t.Errorf("%s: got %v, want %q", name, err, c.refusal)
 		}
+	}
+}
+
+func TestDefaultLimitOfRecursiveDeletes(t *testing.T) {
+	tier.Slow(t)
+	for keys, history := range map[int][]string{250_000: nil, 50_000: {"app"}} {
+		limiter := kv.NewDeleteLimiter(logWithFolders(t, map[string]int{"app/": keys, "app2/": 1}, history...).DB(), kv.MaxDeleteSize)
+		done, err := limiter.AdmitTrees(t.Context(), acl.AllowAll(), "app/")
+		if err != nil {
+			t.Fatalf("%d keys: %v", keys, err)
+		}
+		done()
+		if _, err := limiter.AdmitTrees(t.Context(), acl.AllowAll(), "app"); rpc.CodeOf(err) != rpc.Invalid {
+			t.Errorf("%d keys and one more: got %v, want a refusal", keys, err)
+		}
+	}
+}
+
+// The upgrade note promises this. From the eighth time on, the deletes release earlier holds.
+func TestJobMayDelete20000KeysAgainAndAgain(t *testing.T) {
+	tier.Slow(t)
+	db := logWithFolders(t, nil).DB()
+	limiter := kv.NewDeleteLimiter(db, kv.MaxDeleteSize)
+	var index uint64
+	write := func(change func(*state.Tx)) {
+		index++
+		tx := db.Write(index)
+		tx.SetOrigin(state.Origin{Time: int64(index) * int64(time.Second)})
+		change(tx)
+		tx.Commit()
+	}
+	write(func(tx *state.Tx) {
+		(&revision.Setting{MaxRevisions: 20, MaxAge: "720h", MaxBytes: 16 << 20}).Enable(tx, 1)
+		revision.StartUndo(tx, 1)
+		revision.StartBounds(tx)
+	})
+	for run := range 12 {
+		write(func(tx *state.Tx) {
+			for i := range 20_000 {
+				kv.Set(tx, &kv.Entry{Key: fmt.Sprint("app/", i)})
+			}
+		})
+		done, err := limiter.AdmitTrees(t.Context(), acl.AllowAll(), "app/")
+		if err != nil {
+			t.Fatalf("run %d: %v", run, err)
+		}
+		write(func(tx *state.Tx) { kv.RemoveTree(tx, "app/") })
+		done()
 	}
 }
 

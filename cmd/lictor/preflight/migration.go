@@ -117,10 +117,7 @@ func programNotes() []Note {
 	return []Note{
 		{ID: "doubled-slash", Area: programs, When: Before, Risk: Exposure, applies: ifKeys(1),
 			Text: "If a program deletes, purges or rolls back a tree of keys whose prefix ends in `//`, remove the surplus slash."},
-		{ID: "large-deletes", Area: programs, When: Before, Risk: Refusal, applies: ifKeys(100_001),
-			Text: "If a program deletes more than 1,000,000 keys in one request, or more than 100,000 that have KV history, " +
-				"or purges more than 500,000 revisions, it may exceed [a limit](docs/reference/api.md#input-limits). " +
-				"Make it use longer prefixes in separate requests."},
+		largeDeletesNote(),
 		{ID: "exported-names", Area: programs, When: Before, Risk: WrongResult, applies: hasKeysInOtherEncodings,
 			Text: "If the names of some keys are not UTF-8, `kv export` now leaves those keys out and exits with 2. Rename them, or back them up with `snapshot save`."},
 		{ID: "false-parameters", Area: programs, When: Before, Risk: WrongResult,

@@ -196,10 +196,9 @@ func meshCases() map[string][]noteCase {
 func programCases() map[string][]noteCase {
 	keys := func(list string) fixture { return fixture{"/v1/kv/": list} }
 	services := func(list string) fixture { return fixture{"/v1/catalog/services": list} }
-	many := "[" + strings.Repeat(`"a",`, 100_000) + `"a"]`
 	return map[string][]noteCase{
 		"doubled-slash":          {manual(keys(`["a"]`)), clean(nil)},
-		"large-deletes":          {manual(keys(many)), clean(keys(`["a"]`))},
+		"large-deletes":          largeDeleteCases(),
 		"exported-names":         {applies(keys(`["a", "b\ufffd"]`), `["b`), clean(keys(`["a", "ü"]`))},
 		"checks-beside-services": {manual(services(`{"web":[]}`)), clean(services(`{"consul":[]}`))},
 	}

@@ -16,11 +16,11 @@ import (
 )
 
 // mostKeys is the largest delete under KV history that servers accept.
-const mostKeys = 200_000
+const mostKeys = 50_000
 
 // BenchmarkDelete times a recursive delete of keys that have KV history, and its rollback.
 func BenchmarkDelete(b *testing.B) {
-	for _, keys := range []int{mostKeys / 10, mostKeys} {
+	for _, keys := range []int{20_000, mostKeys} {
 		b.Run(fmt.Sprint(keys, "-keys"), func(b *testing.B) {
 			c := startCluster(b, proccluster.Binary())
 			a, leader, follower := c.Client(0), c.Leader(), c.Follower()

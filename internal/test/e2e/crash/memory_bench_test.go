@@ -18,6 +18,9 @@ import (
 // Small values are the worst case for a delete, because the tombstones take nearly as much memory as the keys.
 const smallValue = 8 // bytes
 
+// The most keys that one request may delete.
+const largestDelete, largestDeleteWithHistory = 250_000, 50_000
+
 func BenchmarkMemoryOfMillionKeys(b *testing.B) {
 	s, snapshot := startForMemory(b, "wal"), writeConsulSnapshot(b, million, smallValue)
 	use := s.measure(b, func() { s.restore(b, snapshot) })
@@ -26,16 +29,20 @@ func BenchmarkMemoryOfMillionKeys(b *testing.B) {
 	use.check(b, "restore into a running server", use.restoreLimit())
 	use = s.measure(b, func() { s.restart(b) })
 	use.check(b, "restart from a snapshot", use.limit())
+}
+
+func BenchmarkMemoryOfDelete(b *testing.B) {
+	s := startWithKeys(b, largestDelete)
 	s.measureDelete(b, func() { s.mustRequest(b, "DELETE", "/v1/kv/app/?recurse", "") })
 }
 
 func BenchmarkMemoryOfTransaction(b *testing.B) {
-	s := startWithKeys(b, million)
+	s := startWithKeys(b, largestDelete)
 	s.measureDelete(b, func() { s.mustRequest(b, "PUT", "/v1/txn", `[{"KV": {"Verb": "delete-tree", "Key": "app/"}}]`) })
 }
 
 func BenchmarkMemoryWithHistory(b *testing.B) {
-	s := startWithKeys(b, 200_000) // the most that one request may delete
+	s := startWithKeys(b, largestDeleteWithHistory)
 	s.mustRequest(b, "PUT", "/v1/kv-history/settings/app/", "{}")
 	s.measureDelete(b, func() { s.mustRequest(b, "DELETE", "/v1/kv/app/?recurse", "") })
 	use := s.measure(b, func() { s.mustRequest(b, "DELETE", "/v1/kv-history/revisions/app/?recurse", "") })
@@ -43,7 +50,7 @@ func BenchmarkMemoryWithHistory(b *testing.B) {
 }
 
 func BenchmarkMemoryWithWatchers(b *testing.B) {
-	s := startWithKeys(b, 300_000)
+	s := startWithKeys(b, largestDelete)
 	var watchers sync.WaitGroup
 	for _, query := range []string{"recurse", "keys"} {
 		path := "/v1/kv/app/?" + query
