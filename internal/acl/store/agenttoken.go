@@ -20,7 +20,7 @@ func (s *Service) AgentToken(ctx context.Context, node string) (*Token, error) {
 	}
 	t := Token{Description: fmt.Sprintf("auto_config agent token for node %q", node), Local: true,
 		Grants: Grants{NodeIdentities: []NodeIdentity{{node, s.Datacenter}}}}
-	for old := range Tokens.All(tx) {
+	for old := range linked(tx, Tokens, toNode, node) {
 		if old.Description == t.Description && old.Local && old.ExpirationTime == 0 && reflect.DeepEqual(old.Grants, t.Grants) {
 			return old, nil
 		}

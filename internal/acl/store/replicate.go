@@ -221,8 +221,8 @@ func deleteMethod(tx *state.Tx, name string, match func(*Token) bool) bool {
 	for r := range BindingRules.Each(tx, "method", state.Key(strings.ToLower(old.Name))) {
 		BindingRules.Delete(tx, r)
 	}
-	for _, t := range slices.Collect(Tokens.Each(tx, "method", state.Key(old.Name))) {
-		if match(t) {
+	for _, t := range slices.Collect(linked(tx, Tokens, toMethod, old.Name)) {
+		if t.AuthMethod == old.Name && match(t) { // the index ignores letter case, but this command never has
 			Tokens.Delete(tx, t)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -702,7 +703,7 @@ func TestListTokensByServiceName(t *testing.T) {
 		{Grants{TemplatedPolicies: []TemplatedPolicy{{TemplateName: "builtin/service", TemplateVariables: &TemplateVariables{Name: "db"}}}}, false},
 		{Grants{TemplatedPolicies: []TemplatedPolicy{{TemplateName: "builtin/node", TemplateVariables: web}, {TemplateName: "builtin/dns"}}}, false},
 	} {
-		if got := (&ListTokens{ServiceName: "web"}).matches(&Token{Grants: c.grants}); got != c.want {
+		if got := slices.Contains(c.grants.linkKeys(), toService.key("web")); got != c.want {
 			t.Errorf("%+v: %t", c.grants, got)
 		}
 	}

@@ -198,15 +198,11 @@ var (
 	Policies = state.NewTable("acl-policies", func(p *Policy) string { return p.ID },
 		state.Index[Policy]{Name: "name", Unique: true, Keys: state.One(func(p *Policy) string { return state.Key(strings.ToLower(p.Name)) })})
 	Roles = state.NewTable("acl-roles", func(r *Role) string { return r.ID },
-		state.Index[Role]{Name: "name", Unique: true, Keys: state.One(func(r *Role) string { return state.Key(strings.ToLower(r.Name)) })})
+		state.Index[Role]{Name: "name", Unique: true, Keys: state.One(func(r *Role) string { return state.Key(strings.ToLower(r.Name)) })},
+		state.Index[Role]{Name: linksIndex, Keys: (*Role).linkKeys})
 	Tokens = state.NewTable("acl-tokens", (*Token).key,
 		state.Index[Token]{Name: "secret", Unique: true, Keys: state.One(func(t *Token) string { return state.Key(t.SecretID) })},
-		state.Index[Token]{Name: "method", Keys: func(t *Token) []string {
-			if t.AuthMethod == "" {
-				return nil
-			}
-			return []string{state.Key(t.AuthMethod)}
-		}},
+		state.Index[Token]{Name: linksIndex, Keys: (*Token).linkKeys},
 		state.Index[Token]{Name: "expires", Keys: func(t *Token) []string {
 			if t.ExpirationTime == 0 {
 				return nil
