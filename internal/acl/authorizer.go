@@ -15,6 +15,7 @@ type PolicySet struct {
 	rules  *compiled
 	folded *compiled // the rules after Rule.fold; the same pointer if that changes none
 	id     string
+	texts  []*RuleText // retained, so that a holder of weak pointers can reuse them for another set
 
 	cached struct { // see PolicySet.totals
 		sync.Once
@@ -33,15 +34,24 @@ type Defaults struct {
 
 // NewPolicySet compiles stored policies, whose order does not matter. Invalid policies fail closed: see parsedPolicy.
 func NewPolicySet(policies []PolicySource, d Defaults) *PolicySet {
+	return NewPolicySetWith(policies, d, NewRuleText)
+}
+
+// NewPolicySetWith is NewPolicySet, but gets the rules of each policy from find, so that sets can share the parsing.
+func NewPolicySetWith(policies []PolicySource, d Defaults, find func(text string) *RuleText) *PolicySet {
+	id, texts := PolicySetID(policies, d), make([]*RuleText, len(policies))
 	var all []Rule
-	for _, p := range policies {
-		parsed := parsePolicy(p.Rules)
-		if parsed.denyAll {
-			return newPolicySet(nil, Defaults{KeyList: d.KeyList}, PolicySetID(policies, d))
+	for i, p := range policies {
+		texts[i] = find(p.Rules)
+		rules, denyAll := texts[i].parse()
+		if denyAll {
+			return newPolicySet(nil, Defaults{KeyList: d.KeyList}, id)
 		}
-		all = append(all, parsed.effective()...)
+		all = append(all, rules...)
 	}
-	return newPolicySet(all, d, PolicySetID(policies, d))
+	set := newPolicySet(all, d, id)
+	set.texts = texts
+	return set
 }
 
 func newPolicySet(rules []Rule, d Defaults, id string) *PolicySet {

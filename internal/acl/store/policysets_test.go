@@ -98,8 +98,31 @@ func TestRemoteResolverFreesUnusedSets(t *testing.T) {
 	}
 }
 
+func TestPolicyChangeParsesOnlyThatPolicy(t *testing.T) {
+	h := newFixture(t)
+	changed, other := h.policy("changed", keyRule("a", "read")), h.policy("other", keyRule("b", "read"))
+	secret := h.token(Token{Grants: Grants{Policies: []Link{{ID: changed.ID}, {ID: other.ID}}}}).SecretID
+	h.resolve(secret)
+	sets := &h.resolver.sets
+	oldRules, otherRules := weak.Make(sets.ruleText(changed.Rules)), weak.Make(sets.ruleText(other.Rules))
+	runtime.GC()
+	if _, err := h.SetPolicy(t.Context(), h.root, &PolicyChange{Policy{ID: changed.ID, Name: "changed", Rules: keyRule("a", "deny")}}); err != nil {
+		t.Fatal(err)
+	}
+	if az := h.resolve(secret); az.Allow(acl.Key, "a", acl.Read) || !az.Allow(acl.Key, "b", acl.Read) {
+		t.Error("the token does not have the current rules of both policies")
+	}
+	if !isFreed(oldRules) {
+		t.Error("the replaced rules are retained")
+	}
+	if otherRules.Value() == nil {
+		t.Error("the new set does not use the parsed rules of the unchanged policy")
+	}
+	runtime.KeepAlive(h)
+}
+
 // isFreed collects repeatedly, because a goroutine that is about to exit may still refer to the set.
-func isFreed(set weak.Pointer[acl.PolicySet]) bool {
+func isFreed[T any](set weak.Pointer[T]) bool {
 	for i := 0; i < 100 && set.Value() != nil; i++ {
 		runtime.GC()
 	}
