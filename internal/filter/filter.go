@@ -28,6 +28,7 @@ import (
 type Filter[T any] struct {
 	rowType reflect.Type
 	matches predicate
+	fields  []string // the first part of each selector
 	size    int
 }
 
@@ -90,7 +91,7 @@ func parse[T any](expression string, sample T, limitRegexps bool) (*Filter[T], e
 	if limitRegexps {
 		size += p.regexps.Bytes()
 	}
-	return &Filter[T]{p.rowType, matches, size}, nil
+	return &Filter[T]{p.rowType, matches, p.fields, size}, nil
 }
 
 // MatchedKeys returns the selectors, such as value.email or Service.Meta.version, by which a stored expression applies "matches"
@@ -120,6 +121,9 @@ func (f *Filter[T]) Size() int {
 	}
 	return f.size
 }
+
+// Selects reports whether a selector starts with the given field of the row. The other fields do not affect a match.
+func (f *Filter[T]) Selects(field string) bool { return f != nil && slices.Contains(f.fields, field) }
 
 // Keep reports whether row matches. It fails only if row has a different type than the sample given to NewFor.
 func (f *Filter[T]) Keep(row T) (bool, error) {

@@ -21,6 +21,7 @@ type parser struct {
 
 	rowType reflect.Type
 	regexps *inputlimit.RegexpBudget // shared by all matches; nil is no limit
+	fields  []string                 // see Filter
 
 	visit func(match) // if set, it gets each match, which is then not compiled
 }
@@ -162,6 +163,7 @@ func (p *parser) match() (predicate, error) {
 		p.visit(m)
 		return nil, nil
 	}
+	p.fields = append(p.fields, m.Selector.Path[:min(1, len(m.Selector.Path))]...)
 	return m.compile(p.rowType, 0)
 }
 
