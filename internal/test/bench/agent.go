@@ -44,8 +44,9 @@ func start(bin, name string, overrides map[string]any, extra map[string]any, por
 		"limits": map[string]any{"http_max_conns_per_client": 15000, "rpc_max_conns_per_client": 15000},
 	})
 	a.Set(overrides)
+	a.PreferWAL()
 	a.Set(extra)
-	if version, _ := a.CLI("version").Run(); strings.HasPrefix(version, "Consul v1.7.") { // it has no such port
+	if v := a.ConsulVersion(); v.Major == 1 && v.Minor == 7 { // it has no such port
 		delete(a.Ports, "grpc_tls")
 	}
 	if err = a.ReservePorts(ports...); err == nil {

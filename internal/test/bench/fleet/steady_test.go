@@ -94,6 +94,9 @@ func steadyRoles(b *testing.B) []steadyRole {
 func startSteadyCluster(b *testing.B, binary string, roles []steadyRole) *proccluster.Cluster {
 	c := proccluster.New(b, proccluster.Config{Servers: 3, Clients: len(roles), Binary: binary, Settings: object{
 		"encrypt": "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=", "log_level": "warn", "enable_debug": true}})
+	for _, a := range c.Servers {
+		a.PreferWAL()
+	}
 	want := len(c.Agents())
 	for i, role := range roles {
 		var services []object

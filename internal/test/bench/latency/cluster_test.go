@@ -41,6 +41,7 @@ func startCluster(b *testing.B, binary string) *proccluster.Cluster {
 		a.Set(object{"data_dir": filepath.Join(disk, a.Name), "tls": object{"internal_rpc": object{
 			"ca_file": filepath.Join(certs, "consul-agent-ca.pem"), "cert_file": prefix + ".pem", "key_file": prefix + "-key.pem",
 			"verify_incoming": true, "verify_outgoing": true, "verify_server_hostname": true}}})
+		a.PreferWAL()
 		sites = append(sites, []wansim.Host{newHost(b, a, fmt.Sprint("10.0.0.", i+1))})
 	}
 	network := wansim.New(b, sites...)
