@@ -74,7 +74,7 @@ func (c *ChangeIntention) Apply(tx *state.Tx) (any, error) {
 		return nil, err
 	}
 	changed := Entry{Kind: e.Kind, Name: e.Name}
-	if err := changed.setContent(in); err != nil {
+	if err := changed.setOutlined(in); err != nil {
 		return nil, err
 	}
 	return (&Put{Entry: changed, Version: c.Version}).Apply(tx)

@@ -32,6 +32,17 @@ func (e *Entry) deriveOutline() {
 	}
 }
 
+// setOutlined is setContent for an entry that is about to be stored. It saves decoding the new text for its outline.
+func (e *Entry) setOutlined(c Content) error {
+	if err := e.setContent(c); err != nil {
+		return err
+	}
+	if intentions, ok := c.(*Intentions); ok {
+		e.derived = new(newOutline(e.Text, intentions))
+	}
+	return nil
+}
+
 // outline returns the entry's outline, which is empty if e is nil or of another kind. It decodes an entry that is not stored.
 func (e *Entry) outline() outline {
 	if e == nil || e.Kind != ServiceIntentions {
@@ -47,7 +58,7 @@ func (e *Entry) outline() outline {
 	return newOutline(e.Text, c.(*Intentions))
 }
 
-// newOutline describes the content that text has decoded to. It skips null sources, which no request can store.
+// newOutline describes content, whose JSON is text. It skips null sources, which no request can store.
 func newOutline(text string, content *Intentions) outline {
 	o := outline{text: text, sources: make([]sourceOutline, 0, len(content.Sources)), byName: make([]int, 0, len(content.Sources))}
 	if content.JWT != nil || len(content.Meta) > 0 {
@@ -60,7 +71,8 @@ func newOutline(text string, content *Intentions) outline {
 			continue
 		}
 		isL7 := len(s.Permissions) > 0
-		source := sourceOutline{name: s.Name, peer: s.Peer, id: s.LegacyID, allows: s.Action == Allow || isL7}
+		id := string([]rune(s.LegacyID)) // only an ID has not passed through JSON yet, which replaces invalid UTF-8
+		source := sourceOutline{name: s.Name, peer: s.Peer, id: id, allows: s.Action == Allow || isL7}
 		source.text, rest = cutSource(rest, s)
 		o.hasL7 = o.hasL7 || isL7
 		o.byName = append(o.byName, len(o.sources))

@@ -20,7 +20,7 @@ import (
 var (
 	randomNames = []string{wildcard, "a", "A", "b", "c", `q"<é>\`}
 	randomPeers = []string{"", "", "", "far"}
-	randomIDs   = []string{"", strings.Repeat("1", uuidLength), strings.Repeat("2", uuidLength), strings.Repeat("3", uuidLength)}
+	randomIDs   = []string{"", strings.Repeat("1", uuidLength), strings.Repeat("2", uuidLength), "\xff\xfe"}
 )
 
 func pick[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
@@ -124,6 +124,9 @@ func (s *Service) compareWithDecodedEntries(t *testing.T) {
 		if e.derived == nil || e.derived.text != e.Text {
 			t.Errorf("the entry %q is stored without its outline", e.Name)
 		}
+		if got, want := e.outline(), (&Entry{Kind: e.Kind, Name: e.Name, Text: e.Text}).outline(); !sameIndexed(got, want) {
+			t.Errorf("the entry %q has the outline %+v, but its text gives %+v", e.Name, got, want)
+		}
 		byEntry[e], _ = intentionsOf(e)
 		all = append(all, byEntry[e]...)
 	}
@@ -164,6 +167,14 @@ func (s *Service) compareWithDecodedEntries(t *testing.T) {
 			}
 		}
 	}
+}
+
+// sameIndexed compares the parts of two outlines that decide the indexes and the results of Apply.
+func sameIndexed(a, b outline) bool {
+	return a.hasL7 == b.hasL7 && slices.Equal(a.byName, b.byName) && slices.EqualFunc(a.sources, b.sources, func(x, y sourceOutline) bool {
+		x.text, y.text = "", ""
+		return x == y
+	})
 }
 
 func TestCopyWithNewTextHasItsOwnOutline(t *testing.T) {
