@@ -4,15 +4,14 @@ package re2
 
 import (
 	"fmt"
+	"regexp/syntax"
 	"strings"
 	"unicode"
-
-	"lictor/internal/foundation/inputlimit"
 )
 
 // Check accepts the patterns that RE2 compiles. Go has the same syntax, but more names for Unicode classes.
 func Check(pattern string) error {
-	if _, err := inputlimit.CompileRegexp(pattern); err != nil {
+	if _, err := syntax.Parse(pattern, syntax.Perl); err != nil { // compiling finds no further errors
 		return err
 	}
 	for rest := pattern; ; {
@@ -20,7 +19,7 @@ func Check(pattern string) error {
 		if _, rest, escaped = strings.Cut(rest, `\`); !escaped {
 			return nil
 		}
-		kind := rest[0] // the pattern compiled, so its escapes are complete
+		kind := rest[0] // the pattern is valid, so its escapes are complete
 		switch rest = rest[1:]; kind {
 		case 'Q':
 			_, rest, _ = strings.Cut(rest, `\E`)
