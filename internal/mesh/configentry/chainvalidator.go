@@ -2,6 +2,7 @@ package configentry
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 )
 
@@ -17,6 +18,21 @@ type chainValidator struct {
 
 // A chainNode is a service's splitter, resolver or failover policy, reached from a chain with the given protocol.
 type chainNode struct{ kind, service, protocol string }
+
+// A referrer says which entries lead to a node, so that an error can name them. Both are nil at the start of a chain.
+type referrer struct {
+	last *Entry // refers to the node
+	own  *Entry // the last one on the way that belongs to the chain's own service
+}
+
+// through returns the referrer of the nodes to which e refers.
+func (w *chainValidator) through(from referrer, e *Entry) referrer {
+	from.last = e
+	if strings.EqualFold(e.Name, w.service) {
+		from.own = e
+	}
+	return from
+}
 
 // visit records the first path that reaches a node. It returns the path recorded earlier, or 0 on the first visit.
 func (w *chainValidator) visit(kind, service string, path int) int {
@@ -34,23 +50,23 @@ func (w *chainValidator) checkChain(service string) error {
 	if e := w.anyEntry(service); e != nil {
 		w.service = e.Name
 	}
-	if r := read[Router](w.entryView, ServiceRouter, service); r != nil {
+	router := w.find(ServiceRouter, service)
+	if r, _ := w.read(router).(*Router); r != nil {
 		for _, route := range r.Routes {
 			to, subset := service, ""
 			if d := route.Destination; d != nil {
 				to, subset = cmp.Or(d.Service, service), d.ServiceSubset
 			}
-			if err := w.split(to, subset); err != nil {
+			if err := w.split(to, subset, w.through(referrer{}, router)); err != nil {
 				return err
 			}
 		}
 	}
-	if err := w.split(service, ""); err != nil {
+	if err := w.split(service, "", referrer{}); err != nil {
 		return err
 	}
-	routed := w.find(ServiceRouter, service) != nil || w.find(ServiceSplitter, service) != nil
-	if routed && !IsL7(w.protocol) {
-		return invalidf("discovery chain %q uses a protocol %q that does not permit advanced routing or splitting behavior", w.service, w.protocol)
+	if routing := cmp.Or(router, w.find(ServiceSplitter, service)); routing != nil && !IsL7(w.protocol) {
+		return errNotRoutable(routing, w.service, w.protocol)
 	}
 	return nil
 }
@@ -67,13 +83,18 @@ func (s *entryView) anyEntry(service string) *Entry {
 
 // split follows a service's splitter transitively, unless a subset is requested. Cycles are accepted here: splitCycle rejects them
 // in new requests.
-func (w *chainValidator) split(service, subset string) error {
-	queue := []Split{{Service: service, ServiceSubset: subset}}
+func (w *chainValidator) split(service, subset string, from referrer) error {
+	type target struct {
+		service, subset string
+		from            referrer
+	}
+	queue := []target{{service, subset, from}}
 	for len(queue) > 0 {
-		service, subset := queue[0].Service, queue[0].ServiceSubset
+		service, subset, from := queue[0].service, queue[0].subset, queue[0].from
 		queue = queue[1:]
-		if subset != "" || w.find(ServiceSplitter, service) == nil {
-			if err := w.resolve(service, subset); err != nil {
+		splitter := w.find(ServiceSplitter, service)
+		if subset != "" || splitter == nil {
+			if err := w.resolve(service, subset, from); err != nil {
 				return err
 			}
 			continue
@@ -81,11 +102,12 @@ func (w *chainValidator) split(service, subset string) error {
 		if w.visit(ServiceSplitter, service, 1) != 0 {
 			continue
 		}
+		from = w.through(from, splitter)
 		for _, to := range read[Splitter](w.entryView, ServiceSplitter, service).Splits {
 			to.Service = cmp.Or(to.Service, service)
 			if !strings.EqualFold(to.Service, service) {
-				queue = append(queue, to)
-			} else if err := w.resolve(service, to.ServiceSubset); err != nil {
+				queue = append(queue, target{to.Service, to.ServiceSubset, from})
+			} else if err := w.resolve(service, to.ServiceSubset, from); err != nil {
 				return err
 			}
 		}
@@ -94,11 +116,11 @@ func (w *chainValidator) split(service, subset string) error {
 }
 
 // resolve checks a service's resolver and follows its redirects.
-func (w *chainValidator) resolve(service, subset string) error {
+func (w *chainValidator) resolve(service, subset string, from referrer) error {
 	w.paths++
 	var path []string
 	for {
-		if err := w.checkProtocol(service); err != nil {
+		if err := w.checkProtocol(service, from); err != nil {
 			return err
 		}
 		r := content[Resolver](w.entryView, ServiceResolver, service)
@@ -106,9 +128,12 @@ func (w *chainValidator) resolve(service, subset string) error {
 			r = &Resolver{}
 		}
 		if r.lacksSubset(subset) {
-			return invalidf("service %q does not have a subset named %q", service, subset)
+			return errNoSubset(from.last, service, subset)
 		}
-		if err := w.failover(service, subset, r); err != nil {
+		if resolver := w.find(ServiceResolver, service); resolver != nil {
+			from = w.through(from, resolver)
+		}
+		if err := w.failover(service, subset, r, from); err != nil {
 			return err
 		}
 		path = append(path, strings.ToLower(service))
@@ -129,7 +154,7 @@ func (w *chainValidator) resolve(service, subset string) error {
 }
 
 // failover checks the failover policy of the subset that the chain reaches. Version 0 checks the policies of all subsets.
-func (w *chainValidator) failover(service, subset string, r *Resolver) error {
+func (w *chainValidator) failover(service, subset string, r *Resolver, from referrer) error {
 	reached := cmp.Or(subset, r.DefaultSubset)
 	if _, ok := r.Failover[reached]; !ok || w.version0 {
 		reached = wildcard
@@ -144,7 +169,7 @@ func (w *chainValidator) failover(service, subset string, r *Resolver) error {
 	for _, name := range names {
 		f := r.Failover[name]
 		if f.Service != "" && (w.strict || len(f.Datacenters) == 0) {
-			if err := w.failoverTarget(f.Service, f.ServiceSubset); err != nil {
+			if err := w.failoverTarget(f.Service, f.ServiceSubset, from); err != nil {
 				return err
 			}
 		}
@@ -152,7 +177,7 @@ func (w *chainValidator) failover(service, subset string, r *Resolver) error {
 			if !w.strict || t == nil || t.Peer != "" {
 				continue
 			}
-			if err := w.failoverTarget(cmp.Or(t.Service, service), t.ServiceSubset); err != nil {
+			if err := w.failoverTarget(cmp.Or(t.Service, service), t.ServiceSubset, from); err != nil {
 				return err
 			}
 		}
@@ -160,12 +185,12 @@ func (w *chainValidator) failover(service, subset string, r *Resolver) error {
 	return nil
 }
 
-func (w *chainValidator) failoverTarget(service, subset string) error {
-	if err := w.checkProtocol(service); err != nil {
+func (w *chainValidator) failoverTarget(service, subset string, from referrer) error {
+	if err := w.checkProtocol(service, from); err != nil {
 		return err
 	}
 	if to := content[Resolver](w.entryView, ServiceResolver, service); subset != "" && (to == nil || to.lacksSubset(subset)) {
-		return invalidf("service %q does not have a subset named %q", service, subset)
+		return errNoSubset(from.last, service, subset)
 	}
 	return nil
 }
@@ -173,9 +198,11 @@ func (w *chainValidator) failoverTarget(service, subset string) error {
 // lacksSubset reports whether a subset is undefined. A resolver that redirects accepts any subset.
 func (r *Resolver) lacksSubset(subset string) bool { return r.Redirect == nil && !r.HasSubset(subset) }
 
-func (w *chainValidator) checkProtocol(service string) error {
+func (w *chainValidator) checkProtocol(service string, from referrer) error {
 	if p := w.entryView.protocol(service); p != w.protocol {
-		return invalidf("discovery chain %q uses inconsistent protocols; service %q has %q which is not %q", w.service, service, p, w.protocol)
+		err := invalidf("discovery chain %q uses inconsistent protocols; service %q has %q which is not %q", w.service, service, p, w.protocol)
+		remedy := fmt.Sprintf("set the same Protocol in service-defaults entries named %q and %q", w.service, service)
+		return &conflict{err, from.own, ServiceDefaults, remedy}
 	}
 	return nil
 }

@@ -180,7 +180,7 @@ func (s *entryView) checkIngress(e *Entry) error {
 				continue
 			}
 			if p := s.protocol(service.Name); p != l.Protocol && (l.Protocol != "tcp" || s.needsTCP(service.Name)) {
-				return invalidf("service %q has protocol %q, which does not match defined listener protocol %q", service.Name, p, l.Protocol)
+				return errListenerProtocol(e, service.Name, p, l.Protocol)
 			}
 		}
 	}
@@ -189,22 +189,20 @@ func (s *entryView) checkIngress(e *Entry) error {
 
 // checkIntentions checks that a service with L7 intentions has an L7 protocol.
 func (s *entryView) checkIntentions(service string) error {
-	if !s.find(ServiceIntentions, service).outline().hasL7 {
+	e := s.find(ServiceIntentions, service)
+	if !e.outline().hasL7 {
 		return nil
 	}
 	if p := s.protocol(service); !IsL7(p) {
-		return errNotL7(service, p)
+		return errNotL7(e, service, p)
 	}
 	return nil
 }
 
-func errNotL7(service, protocol string) error {
-	return invalidf("service %q has protocol %q, which is incompatible with L7 intentions permissions", service, protocol)
-}
-
 // checkExports checks that no exported service redirects or fails over to another datacenter.
 func (s *entryView) checkExports() error {
-	x := read[Exports](s, ExportedServices, defaultName)
+	e := s.find(ExportedServices, defaultName)
+	x, _ := s.read(e).(*Exports)
 	if x == nil {
 		return nil
 	}
@@ -216,7 +214,7 @@ func (s *entryView) checkExports() error {
 		}
 		seen[service.Name] = true
 		if r.Redirect != nil && r.Redirect.Datacenter != "" {
-			return invalidf("peer exported service %q contains cross-datacenter resolver redirect", service.Name)
+			return errCrossDatacenter(e, service.Name, "resolver redirect")
 		}
 		for _, f := range r.Failover {
 			crossDatacenter := len(f.Datacenters) > 0
@@ -224,7 +222,7 @@ func (s *entryView) checkExports() error {
 				crossDatacenter = crossDatacenter || t.Datacenter != ""
 			}
 			if crossDatacenter {
-				return invalidf("peer exported service %q contains cross-datacenter failover", service.Name)
+				return errCrossDatacenter(e, service.Name, "failover")
 			}
 		}
 	}

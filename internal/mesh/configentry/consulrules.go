@@ -2,6 +2,7 @@ package configentry
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"lictor/internal/foundation/retry"
@@ -27,7 +28,7 @@ func (r consulRule) explain(err error) error {
 	if r == exactTCPListeners {
 		remedy = "give the listener and the service the same protocol"
 	}
-	return invalidf("%v (a Consul datacenter in the federation could not replicate this: %s)", err, remedy)
+	return fmt.Errorf("%w (a Consul datacenter in the federation could not replicate this: %s)", err, remedy)
 }
 
 func (s *Service) replicatesToConsul() bool {
@@ -63,7 +64,7 @@ func (s *Service) admitSourceForConsul(tx *state.Tx, destination string, source 
 	inLictor := (&entryView{tx: tx}).protocol(destination)
 	inConsul := (&entryView{tx: tx, consulRule: noInheritedProtocol}).protocol(destination)
 	if IsL7(inLictor) && !IsL7(inConsul) {
-		return noInheritedProtocol.explain(errNotL7(destination, inConsul))
+		return noInheritedProtocol.explain(errNotL7(nil, destination, inConsul))
 	}
 	return nil
 }

@@ -127,7 +127,8 @@ func TestInvalidIntentionsAreRejected(t *testing.T) {
 		}
 	}
 	l7 := Intention{SourceName: "a", DestinationName: "x", Permissions: []*Permission{{Action: Allow, HTTP: &HTTPPermission{PathPrefix: "/"}}}}
-	if err := s.writeIntention(t, UpsertIntention, l7); err != `service "x" has protocol "tcp", which is incompatible with L7 intentions permissions` {
+	if err := s.writeIntention(t, UpsertIntention, l7); err != `service "x" has protocol "tcp", which is incompatible with L7 intentions permissions; `+
+		`set Protocol to "http", "http2" or "grpc" in a service-defaults entry named "x"` {
 		t.Error(err)
 	}
 	if err := s.write(t, `{"Kind":"service-defaults","Name":"x","Protocol":"http"}`); err != "" {

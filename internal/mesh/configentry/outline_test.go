@@ -257,7 +257,7 @@ func checkEveryEntry(s *entryView) error {
 		}
 		for _, source := range OrZero(read[Intentions](s, ServiceIntentions, name)).Sources {
 			if len(source.Permissions) > 0 && !IsL7(s.protocol(name)) {
-				return errNotL7(name, s.protocol(name))
+				return errNotL7(nil, name, s.protocol(name))
 			}
 		}
 	}
