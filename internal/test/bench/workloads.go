@@ -27,6 +27,7 @@ var workloads = []workload{
 	{"kv-get", "KV reads by consistency mode on one server", kvGet},
 	{"health", "health of a service with 100 instances on one server", health},
 	{"agent-health", "health of one of an agent's own services, beside 20 and 2,000", agentHealth},
+	{"entries", "check and match intentions, and change proxy-defaults, beside 500 and 5,000 services", configEntries},
 	{"services", "list of 2,000 services on one server", services},
 	{"dns", "DNS A and SRV of a service with 5 instances", dns},
 	{"watch", "2,000 blocking queries on one service of 20 instances, woken by a change", watch},
