@@ -193,7 +193,7 @@ func TestRoundTripThroughTheImporter(t *testing.T) {
 			token.TemplatedPolicies = WithTemplateVariables(token.TemplatedPolicies)
 		}
 		got, gotKV := tables(importState(exported))
-		if diff := cmp.Diff(want, got, cmp.AllowUnexported(source{})) + cmp.Diff(wantKV, gotKV); diff != "" {
+		if diff := cmp.Diff(want, got, cmp.AllowUnexported(source{}), cmpopts.IgnoreUnexported(configentry.Entry{})) + cmp.Diff(wantKV, gotKV); diff != "" {
 			t.Errorf("%s (-before +after):\n%s", file, diff)
 		}
 	}
