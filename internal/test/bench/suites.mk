@@ -10,7 +10,7 @@ bench-busy: build ## measure a bystander's p99 beside 150 workers that scan the 
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '^busy$$' -vs '$(VS)' -rounds $(or $(ROUNDS),1)
 bench-dataplane: build ## serve 2,000 simulated consul-dataplane pods, and kill the leader: two minutes; Linux only; tune with FLEET_PODS
 	$(GO_TEST) -v -tags $(TAGS),bench -run '^$$' -bench Dataplane -benchtime 1x ./internal/test/bench/fleet
-bench-delete: build ## time a recursive delete of 20,000 and 200,000 keys under KV history, and its rollback: two minutes; needs what latency needs
+bench-delete: build ## time a recursive delete of 20,000 and 50,000 keys under KV history, and its rollback: two minutes; needs what latency needs
 	$(GO_TEST) -run '^$$' -tags $(TAGS),bench -bench Delete -benchtime 1x -timeout 30m -exec 'unshare --map-root-user --net --mount' ./internal/test/bench/latency
 bench-entries: build ## measure an intention check, a match by source and a change of proxy-defaults beside 500 and 5,000 services: 30 s; VS=PATH adds a second binary; Linux only
 	$(GO) run ./internal/test/bench -bin $(BIN) -run '^entries$$' -vs '$(VS)' -rounds $(or $(ROUNDS),1) -seconds $(or $(SECONDS),2)
