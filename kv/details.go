@@ -49,10 +49,10 @@ func (s *Service) Details(tx *state.Tx, az acl.Authorizer, q *Keys) (DetailList,
 		return DetailList{}, 0, err
 	}
 	var l DetailList
-	unwatched := tx.Unwatched()
+	unwatched, readsAll := tx.Unwatched(), az.Allow(acl.Key, "", acl.ReadAll)
 	index := walkPrefix(tx, q.Prefix, func(e *Entry) {
 		switch folder, inFolder := q.folderOf(e.Key); {
-		case !az.Allow(acl.Key, e.Key, acl.Read):
+		case !readsAll && !az.Allow(acl.Key, e.Key, acl.Read):
 			l.Filtered = true
 		case !inFolder:
 			l.Rows = append(l.Rows, e.details(unwatched))

@@ -165,16 +165,21 @@ func (s *Service) Keys(tx *state.Tx, az acl.Authorizer, q *Keys) (KeyList, uint6
 	const multiplier = 0x9e3779b97f4a7c15 // large and odd
 	var revision uint64
 	var keys []string
-	filtered := false
+	filtered, readsAll := false, az.Allow(acl.Key, "", acl.ReadAll)
+	var folder string // the last one in keys
 	index := walkPrefix(tx, q.Prefix, func(e *Entry) {
-		if !az.Allow(acl.Key, e.Key, acl.Read) {
+		if !readsAll && !az.Allow(acl.Key, e.Key, acl.Read) {
 			filtered = true
 			return
 		}
 		revision = revision*multiplier + e.ModifyIndex
-		k, _ := q.folderOf(e.Key)
-		if n := len(keys); n == 0 || keys[n-1] != k {
-			keys = append(keys, strings.Clone(k))
+		if folder != "" && strings.HasPrefix(e.Key, folder) {
+			return
+		}
+		name, isFolder := q.folderOf(e.Key)
+		keys = append(keys, strings.Clone(name))
+		if isFolder {
+			folder = keys[len(keys)-1]
 		}
 	})
 	return KeyList{keys, filtered, revision}, index, nil

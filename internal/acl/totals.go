@@ -1,16 +1,17 @@
 package acl
 
-// ReadAll requests read access to every Node, Service or Intention. The name is ignored.
+// ReadAll requests read access to every Key, Node, Service or Intention. The name is ignored.
 const ReadAll Access = "read-all"
 
 // totals are the decisions that depend on all rules of a resource.
 type totals struct {
-	readsAllNodes, readsAllServices, readsAllIntentions, writesAnyService, readsAnyIntention bool
+	readsAllKeys, readsAllNodes, readsAllServices, readsAllIntentions, writesAnyService, readsAnyIntention bool
 }
 
 func (r *PolicySet) totals() *totals {
 	r.cached.Do(func() {
 		r.cached.totals = totals{
+			readsAllKeys:       r.readsAllKeys(),
 			readsAllNodes:      !r.decidesAny(Node, Read, false),
 			readsAllServices:   !r.decidesAny(Service, Read, false),
 			readsAllIntentions: !r.decidesAny(Intention, Read, false),
@@ -23,7 +24,17 @@ func (r *PolicySet) totals() *totals {
 
 func (r *PolicySet) allowReadAll(resource Resource) bool {
 	t := r.totals()
+	if resource == Key {
+		return t.readsAllKeys
+	}
 	return resource == Node && t.readsAllNodes || resource == Service && t.readsAllServices || resource == Intention && t.readsAllIntentions
+}
+
+// readsAllKeys does not use decidesAny, because a rule can match any name that it might try: a key may contain NUL.
+func (r *PolicySet) readsAllKeys() bool {
+	rules := r.rules.named[Key]
+	coversAll := r.AllowAll || (rules != nil && rules.prefixLevel("") != unset)
+	return coversAll && rules.allUnder("", Read)
 }
 
 // allowWildcardIntentions reports whether the token may read the intentions for "*". They apply to every service, so reading

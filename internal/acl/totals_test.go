@@ -4,6 +4,7 @@ import "testing"
 
 func TestDecisionsOverAllRules(t *testing.T) {
 	allNodes, wildcard := Permission{Node, "", ReadAll}, Permission{Intention, "*", Read}
+	allKeys := Permission{Key, "", ReadAll}
 	for _, c := range []struct {
 		rules          string
 		permission     Permission
@@ -14,6 +15,12 @@ func TestDecisionsOverAllRules(t *testing.T) {
 		{`node "" { policy = "read" }`, allNodes, false, false},
 		{`node_prefix "" { policy = "read" }`, allNodes, false, true},
 		{`node_prefix "" { policy = "read" } node_prefix "A" { policy = "deny" }`, allNodes, false, false},
+		{``, allKeys, true, true},
+		{``, allKeys, false, false},
+		{`key "" { policy = "read" } key_prefix "a" { policy = "write" }`, allKeys, false, false},
+		{`key_prefix "" { policy = "list" } key_prefix "a" { policy = "write" }`, allKeys, false, true},
+		{`key_prefix "" { policy = "write" } key "a" { policy = "deny" }`, allKeys, false, false},
+		{`key_prefix "a" { policy = "deny" } key_prefix "a\u0000" { policy = "read" }`, allKeys, true, false},
 		{``, wildcard, false, false},
 		{`service "web" { policy = "read" }`, wildcard, false, true},
 		{`service "web" { policy = "read" intentions = "deny" }`, wildcard, false, false},
