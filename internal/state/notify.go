@@ -47,6 +47,9 @@ func (n *node) fireMissing(parent string, root *node) {
 		n.leaf.changed.fire()
 	}
 	for _, e := range n.edges {
+		if i, found := current.edge(e.label); found && current.edges[i].node == e.node {
+			continue // saves the search from the root
+		}
 		e.node.fireMissing(key, root)
 	}
 }
