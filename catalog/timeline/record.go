@@ -41,6 +41,7 @@ func (w *writer) save() {
 }
 
 func (w *writer) record(c *catalog.Change) {
+	w.tx.Grows() // an event takes more memory than the row that a deregistration removes
 	w.startMarking()
 	w.Recorded++
 	w.followClock()
