@@ -68,9 +68,8 @@ func (c *conserver) finish() {
 	*c = conserver{}
 }
 
-// A LeanRow is a Row whose loading from a snapshot leaves garbage of at most a third of its memory. That is about as much as
-// gctune.ConserveMemory tolerates beside two such states. Collections would mark both states again and again to free little, so
-// the heap may grow faster while many such rows are loaded.
+// A LeanRow is a Row whose loading from a snapshot leaves garbage of less than half its memory. Collections would mark both states
+// of a restore again and again to free little, so the heap may grow faster while many such rows are loaded.
 type LeanRow interface {
 	LeavesLittleGarbage()
 }

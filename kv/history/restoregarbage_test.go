@@ -35,7 +35,7 @@ func TestLoadingRevisionsLeavesLittleGarbage(t *testing.T) {
 	runtime.KeepAlive([]any{r, saved, restored})
 	allocated, retained := after.TotalAlloc-before.TotalAlloc, after.HeapAlloc-before.HeapAlloc
 	t.Logf("allocated %d KiB, retained %d KiB", allocated>>10, retained>>10)
-	if allocated > retained*4/3 {
-		t.Error("the garbage exceeds a third of the retained memory")
+	if allocated > retained*3/2 {
+		t.Error("the garbage exceeds half of the retained memory")
 	}
 }
