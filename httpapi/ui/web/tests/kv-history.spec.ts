@@ -1,3 +1,4 @@
+import { Agent } from './support/agent';
 import { audit, auditNarrow, expect, markup, test } from './support/fixtures';
 import { button, confirm, link, maxFlags, putKeys, stored } from './support/kv';
 
@@ -98,4 +99,40 @@ test('saving history settings keeps the limits that the user left alone', async 
   await confirm(page, 'Save');
   expect(await setting('limits/inner/key')).toMatchObject({ ...expected, Prefix: 'limits/inner/' });
   for (const prefix of ['limits/inner/', 'limits/']) await agent.api('DELETE', `/v1/kv-history/settings/${prefix}`);
+});
+
+test('a typed prefix means what it does for the CLI, and a pattern is refused at its field', async ({ page, open }) => {
+  const agent = await Agent.start('server', { server: true, bootstrap: true });
+  const field = page.getByLabel('Prefix', { exact: true });
+  const prefixes = async () => (await agent.api<{ Prefix: string }[]>('GET', '/v1/kv-history/settings')).map((s) => s.Prefix);
+  async function add(prefix: string) {
+    await page.getByRole('button', { name: /Enable history|Add prefix/ }).click();
+    await field.fill(prefix);
+    await confirm(page, 'Save');
+  }
+  try {
+    await agent.waitForNodes(1);
+    await open(`${agent.url}/ui/dc1/kv?history`);
+    await add('/app/');
+    await add('/');
+    expect(await prefixes()).toEqual(['', 'app/']);
+    await putKeys(agent, { 'folder/key': 'v' });
+    await agent.api('DELETE', '/v1/kv/folder/?recurse');
+    await expect(button(page, 'Undo the deletion of folder/key')).toBeVisible();
+
+    await button(page, 'Add prefix').click();
+    await field.fill('other/*');
+    await button(page, 'Save').click();
+    await expect(field).toHaveAccessibleDescription(/not a pattern.*use "other\/"/);
+    await audit(page, 'kv-history-pattern');
+    await confirm(page, 'Cancel');
+
+    await agent.api('PUT', '/v1/kv-history/settings/%2F', {});
+    await expect(page.getByRole('cell', { name: 'Covers only names that start with a slash' })).toBeVisible();
+    await button(page, 'Disable /').click();
+    await confirm(page, 'Disable');
+    await expect.poll(prefixes).toEqual(['', 'app/']);
+  } finally {
+    await agent.stop();
+  }
 });

@@ -52,6 +52,16 @@ export function resolve(path: string[], query: URLSearchParams): { page: 'folder
   return { page: name === asFolder(name) ? 'folder' : 'key', name };
 }
 
+/** Reads a typed prefix as the CLI does, for which / means all keys, unless the user started from a name with a leading slash. */
+export const typedPrefix = (input: string, origin: string) => (origin.startsWith('/') ? input : input.replace(/^\/+/, ''));
+
+/** Returns the deepest folder that holds all of the keys. */
+export function commonFolder(keys: string[]) {
+  let folder = keys[0]?.replace(/[^/]+$/, '') ?? '';
+  for (const key of keys) while (!key.startsWith(folder)) folder = parentOf(folder);
+  return folder;
+}
+
 /** Rejects a leading slash, unless the user started from a name that has one. */
 export function checkNewName(name: string, origin: string) {
   if (name.startsWith('/') && !origin.startsWith('/'))

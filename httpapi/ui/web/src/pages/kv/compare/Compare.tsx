@@ -5,7 +5,7 @@ import { navigate, route } from '../../../app/router';
 import { Form, Select, TextField } from '../../../components/Form';
 import { Card } from '../../../components/Page';
 import { QueryState } from '../../../components/States';
-import { asFolder, compareHref, type Location } from '../paths';
+import { asFolder, compareHref, typedPrefix, type Location } from '../paths';
 import { DifferenceList } from './DifferenceList';
 import { compareFolders, type Comparison } from './differences';
 
@@ -15,7 +15,7 @@ function SourceForm({ initial, onSubmit }: { initial: Location; onSubmit: (sourc
   const datacenters = useQuery<string[]>('/v1/catalog/datacenters').data ?? [];
   return (
     <Card>
-      <Form onSubmit={() => onSubmit({ dc, folder: asFolder(folder) })}>
+      <Form onSubmit={() => onSubmit({ dc, folder: asFolder(typedPrefix(folder, initial.folder)) })}>
         <p class="muted">Compare this folder with a source folder, then promote the differences that you choose into this one.</p>
         <div class="row kv-source">
           <TextField label="Source folder" placeholder="All keys" value={folder} onChange={setFolder} />

@@ -5,6 +5,7 @@ import { Dialog } from '../../../components/Dialog';
 import { Form, TextField } from '../../../components/Form';
 import { ErrorNotice } from '../../../components/States';
 import { toast } from '../../../components/Toast';
+import { typedPrefix } from '../paths';
 import { historyPath, type Setting } from './api';
 
 const mebibyte = 1 << 20;
@@ -30,7 +31,8 @@ interface Props {
 }
 
 export function SettingDialog({ folder, setting, settings, onClose }: Props) {
-  const [prefix, setPrefix] = useState(setting?.Prefix ?? folder);
+  const [input, setInput] = useState(setting?.Prefix ?? folder);
+  const prefix = setting?.Prefix ?? typedPrefix(input, folder);
   const [revisions, setRevisions] = useState(String(setting?.MaxRevisions ?? ''));
   const [age, setAge] = useState(setting?.MaxAge ?? '');
   const [size, setSize] = useState(setting ? String(setting.MaxBytes / mebibyte) : '');
@@ -40,8 +42,8 @@ export function SettingDialog({ folder, setting, settings, onClose }: Props) {
   async function save() {
     const current = settingOf(prefix, await request<Setting[]>('/v1/kv-history/settings'));
     if (!setting && current?.Prefix === prefix) throw new Error('This prefix already has a setting. Edit that one.');
-    const limit = <K extends keyof Setting>(name: K, input?: Setting[K]) =>
-      input === undefined || input === setting?.[name] ? (current?.[name] ?? input) : input;
+    const limit = <K extends keyof Setting>(name: K, typed?: Setting[K]) =>
+      typed === undefined || typed === setting?.[name] ? (current?.[name] ?? typed) : typed;
     const json = {
       MaxRevisions: limit('MaxRevisions', parseLimit('Revisions per key', revisions)),
       MaxAge: limit('MaxAge', age.trim() || undefined),
@@ -59,11 +61,11 @@ export function SettingDialog({ folder, setting, settings, onClose }: Props) {
         </div>
         <TextField
           label="Prefix"
-          refusal={/^This prefix/}
+          refusal={/^This prefix|a prefix is not a pattern|is limited to \d+ prefixes/}
           placeholder="All keys"
           disabled={Boolean(setting)}
-          value={prefix}
-          onChange={setPrefix}
+          value={input}
+          onChange={setInput}
         />
         <TextField
           label="Revisions per key"
@@ -75,6 +77,7 @@ export function SettingDialog({ folder, setting, settings, onClose }: Props) {
         />
         <TextField
           label="Maximum age"
+          refusal={/MaxAge/}
           placeholder={effective?.MaxAge ?? '720h'}
           hint="A duration such as 90m or 168h."
           value={age}
@@ -82,6 +85,7 @@ export function SettingDialog({ folder, setting, settings, onClose }: Props) {
         />
         <TextField
           label="Total size in MiB"
+          refusal={/^Total size|MaxBytes/}
           placeholder={String(effective ? effective.MaxBytes / mebibyte : 16)}
           hint="For all revisions under the prefix."
           value={size}

@@ -55,6 +55,18 @@ function EvictionWarning(setting: Setting) {
   );
 }
 
+/** A stored prefix such as / or app/* looks as if it covered more keys than it does. */
+function PrefixCell({ Prefix }: Setting) {
+  if (!Prefix) return <>All keys</>;
+  return (
+    <>
+      <code class="kv-name">{Prefix}</code>
+      {Prefix.startsWith('/') && <div class="muted">Covers only names that start with a slash</div>}
+      {Prefix.endsWith('*') && <div class="muted">Not a pattern: covers only names with this *</div>}
+    </>
+  );
+}
+
 /** The history settings that apply to a folder or to part of it. */
 export function Settings({ folder }: { folder: string }) {
   const query = useQuery<Setting[]>('/v1/kv-history/settings', { blocking: true });
@@ -119,7 +131,7 @@ export function Settings({ folder }: { folder: string }) {
               </Empty>
             }
             columns={[
-              { title: 'Prefix', cell: ({ Prefix }) => (Prefix ? <code class="kv-name">{Prefix}</code> : 'All keys') },
+              { title: 'Prefix', cell: (setting) => <PrefixCell {...setting} /> },
               { title: 'Revisions per key', cell: ({ MaxRevisions }) => MaxRevisions },
               { title: 'Maximum age', class: 'wide-only', cell: ({ MaxAge }) => MaxAge },
               { title: 'Total size', class: 'wide-only', cell: (setting) => <Size {...setting} /> },
