@@ -158,3 +158,56 @@ test("one action undoes a folder's deletion, and nothing else", async ({ page, o
   await agent.api('DELETE', '/v1/kv-history/settings/oops/');
   await agent.api('DELETE', '/v1/kv/oops/?recurse');
 });
+
+test('one undo restores a move of several requests, and says what it leaves out', async ({ page, open, agent }) => {
+  const dialog = page.getByRole('dialog');
+  await agent.api('PUT', '/v1/kv-history/settings/unmove/', {});
+  const names = Array.from({ length: 100 }, (_, i) => `unmove/src/${i < 50 ? 'a' : 'b'}/${i}`);
+  await putKeys(agent, Object.fromEntries([...names, 'unmove/other'].map((name) => [name, name])));
+  await agent.api('PUT', '/v1/kv/unmove/src/large', 'x'.repeat(500_000));
+  await open('/ui/dc1/kv/unmove/src/');
+  await button(page, 'Move').click();
+  await page.getByLabel('Destination').fill('unmove/dst');
+  await button(page, 'Preview').click();
+  await confirm(page, 'Move 101 keys');
+  await agent.api('DELETE', '/v1/kv/unmove/other');
+
+  await open('/ui/dc1/kv/unmove/?history');
+  await button(page, 'Undo the deletion of unmove/src/b/50').click();
+  await expect(button(dialog, 'Restore 101 keys')).toBeVisible();
+  await expect(dialog).toContainText('This leaves out 1 key that the same token deleted in other requests');
+  await audit(page, 'kv-undo-move');
+  await auditNarrow(page, 'kv-undo-move');
+  await button(dialog, 'Restore 101 keys').click();
+  await expect(dialog).toContainText('The deleted keys are back.');
+  expect(await listKeys(agent, 'unmove/src/')).toHaveLength(101);
+  expect(await stored(agent, 'unmove/src/b/99')).toMatchObject({ text: 'unmove/src/b/99' });
+  expect(await stored(agent, 'unmove/other')).toBeUndefined();
+  await agent.api('DELETE', '/v1/kv-history/settings/unmove/');
+  await agent.api('DELETE', '/v1/kv/unmove/?recurse');
+});
+
+test('an undo counts the keys with a TTL or a former lock, and can include them', async ({ page, open, agent }) => {
+  const dialog = page.getByRole('dialog');
+  await agent.api('PUT', '/v1/kv-history/settings/unlive/', {});
+  const { ID } = await agent.api<{ ID: string }>('PUT', '/v1/session/create', {});
+  await agent.api('PUT', `/v1/kv/unlive/lock?acquire=${ID}`, 'held');
+  await agent.api('PUT', `/v1/session/destroy/${ID}`);
+  await agent.api('PUT', '/v1/kv/unlive/ttl?ttl=1h', 'temporary');
+  await putKeys(agent, { 'unlive/plain': '' });
+  await agent.api('DELETE', '/v1/kv/unlive/?recurse');
+
+  await open('/ui/dc1/kv/unlive/?history');
+  await button(page, 'Undo the deletion of unlive/plain').click();
+  await button(dialog, 'Restore 1 key').click();
+  await expect(dialog).toContainText('Still deleted: 2 of 3 keys');
+  await audit(page, 'kv-undo-skipped');
+  await button(dialog, 'Preview again').click();
+  await page.getByLabel('Include keys of live processes').click();
+  await button(dialog, 'Restore 2 keys').click();
+  await expect(dialog).toContainText('The deleted keys are back.');
+  expect(await stored(agent, 'unlive/ttl')).toMatchObject({ text: 'temporary', TTL: '1h' });
+  expect(await stored(agent, 'unlive/lock')).toMatchObject({ text: 'held' });
+  await agent.api('DELETE', '/v1/kv-history/settings/unlive/');
+  await agent.api('DELETE', '/v1/kv/unlive/?recurse');
+});

@@ -11,6 +11,7 @@ import { toast } from '../../components/Toast';
 import { AtomicityNotice } from './AtomicityNotice';
 import { ContentDiff } from './ContentDiff';
 import { sizeOf } from './encoding';
+import { newMoveNote } from './history/deletions';
 import { applyBatches, batchWrites, overwrites, type PlannedWrite } from './plan';
 import { useCloseSignal } from './useCloseSignal';
 
@@ -35,7 +36,8 @@ export function PlanReview({ action, plan, onBack, onDone }: Props) {
   const closed = useCloseSignal();
   useUnsavedGuard(busy);
   async function apply() {
-    await applyBatches(batches, closed).catch((failure: Error) => {
+    const note = writes.some((write) => write.deleteSource) ? newMoveNote() : undefined;
+    await applyBatches(batches, closed, note).catch((failure: Error) => {
       if (closed.aborted) toast(failure.message);
       throw failure;
     });

@@ -92,7 +92,7 @@ export async function applyBatches(batches: Batch[], signal: AbortSignal, note?:
         await writeEntry(write.key, write.content, write.current, note);
         written++;
         signal.throwIfAborted();
-        if (write.source) await transact(sourceOperations(write));
+        if (write.source) await transact(sourceOperations(write), note);
       }
     }
   } catch (error) {

@@ -9,14 +9,14 @@ import { Table } from '../../../components/Table';
 import { historyHref, keyHref } from '../paths';
 import { historyPath, type Revision } from './api';
 import { changeCell, revisionColumns, timeCell } from './columns';
-import type { Target } from './rollbackPlan';
+import { undoOf, type Undo } from './deletions';
 import { Settings } from './Settings';
-import { UndoDialog, undoTarget } from './UndoDialog';
+import { UndoDialog } from './UndoDialog';
 
 export function FolderHistory({ folder }: { folder: string }) {
   const query = useQuery<Revision[]>(historyPath('deleted', folder), { blocking: true });
   const [search, setSearch] = useQueryParam('filter');
-  const [undoing, setUndoing] = useState<Target>();
+  const [undoing, setUndoing] = useState<Undo>();
   return (
     <>
       <Settings folder={folder} />
@@ -56,7 +56,7 @@ export function FolderHistory({ folder }: { folder: string }) {
                       <button
                         class="small"
                         aria-label={`Undo the deletion of ${deletion.Key}`}
-                        onClick={() => setUndoing(undoTarget(deletion, deletions))}
+                        onClick={() => setUndoing(undoOf(deletion, deletions))}
                       >
                         Undo
                       </button>
@@ -68,7 +68,7 @@ export function FolderHistory({ folder }: { folder: string }) {
           )}
         </QueryState>
       </Card>
-      {undoing && <UndoDialog target={undoing} onClose={() => setUndoing(undefined)} />}
+      {undoing && <UndoDialog undo={undoing} onClose={() => setUndoing(undefined)} />}
     </>
   );
 }

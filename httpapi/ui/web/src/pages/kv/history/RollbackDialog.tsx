@@ -1,10 +1,11 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../../api/useAction';
 import { Dialog } from '../../../components/Dialog';
-import { Checkbox, Form, TextField } from '../../../components/Form';
+import { Form, TextField } from '../../../components/Form';
 import { count, formatInputTime } from '../../../components/format';
 import { ErrorNotice } from '../../../components/States';
 import { useCloseSignal } from '../useCloseSignal';
+import { IncludeLive } from './IncludeLive';
 import { parseTarget, readPlan, type Plan, type Target } from './rollbackPlan';
 import { RollbackReview } from './RollbackReview';
 
@@ -58,11 +59,7 @@ export function RollbackDialog({ folder, onClose }: { folder: string; onClose: (
               </button>
             ))}
           </div>
-          <Checkbox label="Include keys of live processes" value={includeLive} onChange={setIncludeLive} />
-          <small>
-            These are keys that a session holds or held, and keys with a TTL. Changing them can end a lock or name the wrong
-            leader.
-          </small>
+          <IncludeLive value={includeLive} onChange={setIncludeLive} />
           <ErrorNotice error={error} />
           <div class="row end">
             {busy && <span class="muted">Planning… {count(found, 'change')} so far</span>}

@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { useAction } from '../../../api/useAction';
 import { useUnsavedGuard } from '../../../app/router';
@@ -15,10 +16,20 @@ interface Props {
   onBack: () => void;
   onRerun: () => void;
   onClose: () => void;
+  /** Options of the plan, shown until it is applied. */
+  children?: ComponentChildren;
+}
+
+/** Describes a rollback that has left nothing to do. */
+function describeResult({ deletedKeys }: Target, { Skipped }: Plan) {
+  if (!deletedKeys) return `The folder now equals the target${Skipped.length ? ', apart from the keys of live processes' : ''}.`;
+  if (!Skipped.length) return 'The deleted keys are back.';
+  const total = count(deletedKeys.size, 'key');
+  return `Still deleted: ${Skipped.length.toLocaleString()} of ${total}. Preview again to include the keys of live processes.`;
 }
 
 /** Shows a rollback plan, applies it once the user confirms, and plans again to report what is left. */
-export function RollbackReview({ target, plan, onBack, onRerun, onClose }: Props) {
+export function RollbackReview({ target, plan, onBack, onRerun, onClose, children }: Props) {
   const [note, setNote] = useState('');
   const [outcome, setOutcome] = useState<Outcome>();
   const [remaining, setRemaining] = useState<Plan>();
@@ -38,6 +49,7 @@ export function RollbackReview({ target, plan, onBack, onRerun, onClose }: Props
   if (!outcome)
     return (
       <>
+        {children}
         <RollbackPreview to={target.to} plan={plan} />
         {total > 0 && <NoteField recursive name={target.folder} onChange={setNote} />}
         <div class="row end">
@@ -62,9 +74,8 @@ export function RollbackReview({ target, plan, onBack, onRerun, onClose }: Props
       </p>
       <ErrorNotice error={error} />
       {remaining && isComplete(remaining) && (
-        <div class="notice passing">
-          {target.deletedKeys ? 'The deleted keys are back' : 'The folder now equals the target'}
-          {remaining.Skipped.length > 0 && ', apart from the keys of live processes'}.
+        <div class={`notice ${target.deletedKeys && remaining.Skipped.length ? 'warning' : 'passing'}`}>
+          {describeResult(target, remaining)}
         </div>
       )}
       <GapWarnings plan={remaining ?? plan} />

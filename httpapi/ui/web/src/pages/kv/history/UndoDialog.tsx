@@ -2,38 +2,50 @@ import { useEffect, useState } from 'preact/hooks';
 import { toAPIError } from '../../../api/client';
 import type { Query } from '../../../api/useQuery';
 import { Dialog } from '../../../components/Dialog';
+import { count } from '../../../components/format';
 import { QueryState } from '../../../components/States';
-import { parentOf } from '../paths';
 import { useCloseSignal } from '../useCloseSignal';
-import type { Revision } from './api';
-import { readPlan, type Plan, type Target } from './rollbackPlan';
+import type { Undo } from './deletions';
+import { IncludeLive } from './IncludeLive';
+import { readPlan, type Plan } from './rollbackPlan';
 import { RollbackReview } from './RollbackReview';
 
-/** Selects the keys that one request deleted, such as those of a folder. */
-export function undoTarget({ Key, Index }: Revision, deletions: Revision[]): Target {
-  const keys = deletions.filter((deletion) => deletion.Index === Index).map((deletion) => deletion.Key);
-  let folder = Key.endsWith('/') ? Key : parentOf(Key);
-  for (const key of keys) while (!key.startsWith(folder)) folder = parentOf(folder);
-  return { folder, to: String(Index - 1), includeLive: false, deletedKeys: new Set(keys) };
-}
-
 /** Restores deleted keys, and leaves every other key as it is. */
-export function UndoDialog({ target, onClose }: { target: Target; onClose: () => void }) {
+export function UndoDialog({ undo, onClose }: { undo: Undo; onClose: () => void }) {
+  const [target, setTarget] = useState(undo.target);
   const [plan, setPlan] = useState<Query<Plan>>({});
-  const [reruns, setReruns] = useState(0);
   const closed = useCloseSignal();
   useEffect(() => {
-    setPlan({});
     readPlan(target, closed).then(
       (data) => setPlan({ data }),
       (error) => setPlan({ error: toAPIError(error) }),
     );
-  }, [target, closed, reruns]);
+  }, [target, closed]);
+  function planAgain(includeLive: boolean) {
+    setPlan({});
+    setTarget({ ...target, includeLive });
+  }
+  const title = `Undo the ${undo.moved ? 'move' : 'deletion'}${target.folder && ` ${undo.moved ? 'from' : 'in'} ${target.folder}`}`;
   return (
-    <Dialog scope="datacenter" title={`Undo the deletion${target.folder && ` in ${target.folder}`}`} wide onClose={onClose}>
+    <Dialog scope="datacenter" title={title} wide onClose={onClose}>
+      {undo.moved && <p>The keys return to their old names. Their copies at the destination stay.</p>}
+      {undo.nearby > 0 && (
+        <div class="notice warning">
+          This leaves out {count(undo.nearby, 'key')} that the same token deleted in other requests within a minute. Choose Undo
+          for those too, or Roll back this folder.
+        </div>
+      )}
       <QueryState query={plan}>
         {(data) => (
-          <RollbackReview target={target} plan={data} onBack={onClose} onRerun={() => setReruns(reruns + 1)} onClose={onClose} />
+          <RollbackReview
+            target={target}
+            plan={data}
+            onBack={onClose}
+            onRerun={() => planAgain(target.includeLive)}
+            onClose={onClose}
+          >
+            {(target.includeLive || data.Skipped.length > 0) && <IncludeLive value={target.includeLive} onChange={planAgain} />}
+          </RollbackReview>
         )}
       </QueryState>
       {!plan.data && (
