@@ -1,4 +1,5 @@
-import { expect, test } from './support/fixtures';
+import { readFile } from 'node:fs/promises';
+import { audit, auditNarrow, expect, test } from './support/fixtures';
 import { button, confirm, download, editor, listKeys, putKeys, stored, upload } from './support/kv';
 
 test('an export without a login says that it may lack keys', async ({ page, open, agent }) => {
@@ -78,4 +79,45 @@ test("a new key's name is trimmed, but stays in a folder that starts with a spac
   await button(page, 'Create').click();
   await expect.poll(() => listKeys(agent, '%20spaced/')).toEqual([' spaced/key']);
   await agent.api('DELETE', '/v1/kv/%20spaced/key');
+});
+
+test('an import aims at the open folder, and replaces the exported one', async ({ page, open, agent }) => {
+  await putKeys(agent, { 'aim/src/db/host': 'h', 'aim/src/db/port': 'p' });
+  await open('/ui/dc1/kv/aim/src/');
+  const [exported] = await Promise.all([page.waitForEvent('download'), button(page, 'Export').click()]);
+  const file = {
+    name: exported.suggestedFilename(),
+    mimeType: 'application/json',
+    buffer: await readFile(await exported.path()),
+  };
+  async function choose(folder: string) {
+    await open(`/ui/dc1/kv/${folder}`);
+    await button(page, 'Import').click();
+    await page.locator('input[type=file]').setInputFiles(file);
+  }
+  async function expectPreview(folder: string) {
+    await button(page, 'Preview').click();
+    await expect(page.getByRole('table', { name: 'Preview' }).locator('code')).toHaveText([`${folder}host`, `${folder}port`]);
+  }
+  for (const folder of ['', 'aim/', 'aim/src/', 'aim/src/db/']) {
+    await choose(folder);
+    await expectPreview('aim/src/db/');
+  }
+  await choose('aim/staging/');
+  await expectPreview('aim/staging/db/');
+  await button(page, 'Back').click();
+  await page.getByLabel('Folder in the file').fill('aim/other');
+  await button(page, 'Preview').click();
+  await expect(page.getByLabel('Folder in the file')).toHaveAccessibleDescription(/aim\/src\/db\/host, which is outside/);
+  await page.getByLabel('Folder in the file').fill('aim/src/db');
+  await page.getByLabel('Destination').fill('aim/dst');
+  await expectPreview('aim/dst/');
+  await button(page, 'Back').click();
+  await expect(page.getByRole('dialog')).toContainText('aim/src/db/host is imported as aim/dst/host');
+  await audit(page, 'kv-import-folder');
+  await auditNarrow(page, 'kv-import-folder');
+  await button(page, 'Preview').click();
+  await confirm(page, 'Import 2 keys');
+  expect(await listKeys(agent, 'aim/dst/')).toEqual(['aim/dst/host', 'aim/dst/port']);
+  await agent.api('DELETE', '/v1/kv/aim/?recurse');
 });

@@ -234,7 +234,7 @@ test('an export imports again after Windows has saved it', async ({ page, open, 
     `[\n\t{\n\t\t"key": "exported/é",\n\t\t"flags": ${maxFlags},\n\t\t"value": "/wA=",\n\t\t"ttl": "1h"\n\t}\n]\n`,
   );
   await button(page, 'Import').click();
-  await page.getByLabel('Prefix').fill('imported');
+  await page.getByLabel('Destination').fill('imported');
   await upload(page, Buffer.from('[{"key": "a", "value": "plain text"}]'));
   await button(page, 'Preview').click();
   await expect(page.getByRole('alert')).toContainText('Entry 1 (a): "value" must be base64');
@@ -242,5 +242,5 @@ test('an export imports again after Windows has saved it', async ({ page, open, 
   await upload(page, Buffer.from(`\uFEFF${file.replaceAll('\n', '\r\n')}`, 'utf16le'));
   await button(page, 'Preview').click();
   await confirm(page, 'Import 1 key');
-  expect(await stored(agent, 'imported/exported/é')).toMatchObject({ Value: '/wA=', Flags: maxFlags, TTL: '1h' });
+  expect(await stored(agent, 'imported/é')).toMatchObject({ Value: '/wA=', Flags: maxFlags, TTL: '1h' });
 });

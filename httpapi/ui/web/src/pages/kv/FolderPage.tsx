@@ -11,6 +11,7 @@ import { Compare } from './compare/Compare';
 import { CopyDialog, type CopyMode } from './CopyDialog';
 import { confirmDeleteFolder } from './deletion';
 import { formatExport } from './exportFormat';
+import { exportFileName } from './exportName';
 import { download } from './files';
 import { FolderHistory } from './history/FolderHistory';
 import { RollbackDialog } from './history/RollbackDialog';
@@ -23,7 +24,7 @@ async function exportFolder(folder: string) {
   const { entries, filtered } = await readExactTree(folder);
   const detail = 'Any keys that you may not read will be missing from the file.';
   if (filtered && !(await confirmAction({ title: 'Export only some keys?', detail, action: 'Export', scope: 'none' }))) return;
-  download(`${folder.replaceAll('/', '-')}kv.json`, formatExport(entries));
+  download(exportFileName(folder), formatExport(entries));
   toast(`Exported ${count(entries.length, 'key')}${filtered ? ', without any that ACLs hide' : ''}`);
 }
 
@@ -77,7 +78,7 @@ export function FolderPage({ folder, tab }: { folder: string; tab: 'keys' | 'his
       {tab === 'keys' && <KeyTree folder={folder} />}
       {tab === 'history' && <FolderHistory folder={folder} />}
       {tab === 'compare' && <Compare folder={folder} />}
-      {dialog === 'Import' && <ImportDialog onClose={close} />}
+      {dialog === 'Import' && <ImportDialog folder={folder} onClose={close} />}
       {dialog === 'Roll back' && <RollbackDialog folder={folder} onClose={close} />}
       {(dialog === 'Copy' || dialog === 'Move') && <CopyDialog recursive mode={dialog} source={folder} onClose={close} />}
     </Page>
