@@ -6,7 +6,7 @@ import { settings } from '../app/settings';
 /** `write-prefix` needs every name with the prefix to be writable, and `write-any` at least one. */
 export type Permission = [
   resource: 'acl' | 'intention' | 'key' | 'mesh' | 'node' | 'operator' | 'peering' | 'query' | 'service' | 'session',
-  access: 'write' | 'write-prefix' | 'write-any',
+  access: 'read' | 'list' | 'write' | 'write-prefix' | 'write-any',
   name?: string,
 ];
 

@@ -4,6 +4,8 @@ import { sameFields } from '../../api/sameFields';
 import { useAction } from '../../api/useAction';
 import { useEdit } from '../../app/edits';
 import { href, navigate, useUnsavedGuard } from '../../app/router';
+import { useManagers } from '../../apply/inventories';
+import { ManagerNotices } from '../../apply/Managed';
 import { confirmAction } from '../../components/Dialog';
 import { Form } from '../../components/Form';
 import { Card, Page } from '../../components/Page';
@@ -55,7 +57,23 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, writable, 
   const scope = kind.scope(draft);
   const parent = kind.parent?.(draft) ?? { title: kind.title, href: href('acls', kind.plural) };
 
+  const subject = creating ? undefined : kind.applySubject?.(saved);
+  const managers = useManagers(subject);
+  const managed = subject && <ManagerNotices subject={subject} managers={managers} />;
+
+  async function confirmManagedSave() {
+    if (!subject || !managers.length) return true;
+    const renames = kind.name(draft).toLowerCase() !== kind.name(saved).toLowerCase();
+    const detail = (
+      <ManagerNotices subject={subject} managers={managers}>
+        {renames && <p>Under its new name it is no longer managed, and the next run creates another with the old name.</p>}
+      </ManagerNotices>
+    );
+    return confirmAction({ title: `Save ${kind.noun} ${kind.name(saved)}?`, detail, action: 'Save anyway', scope });
+  }
+
   async function save() {
+    if (!(await confirmManagedSave())) return;
     const json = (await kind.prepare?.(draft, creating)) ?? draft;
     if (!creating && !(await mayOverwrite(path, { saved, next: json }, kind.noun, scope))) return;
     const result = await request<T>(path, { method: 'PUT', json });
@@ -69,7 +87,12 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, writable, 
     if (
       !(await confirmAction({
         title: `Delete ${kind.noun} ${kind.name(saved)}?`,
-        detail: kind.deleteWarning,
+        detail: (
+          <div class="stack">
+            <p>{kind.deleteWarning}</p>
+            {managed}
+          </div>
+        ),
         action: 'Delete',
         scope,
       }))
@@ -104,6 +127,7 @@ export function ItemEditor<T extends Item>({ kind, initial, creating, writable, 
     >
       <ErrorNotice error={deleting.error} />
       {readOnly && <p class="notice info">Read-only: your token lacks the acl:write permission.</p>}
+      {managed}
       {!creating && kind.Summary && <kind.Summary item={saved} />}
       <Card>
         <Form error={saving.error} onSubmit={() => saving.run(save)}>

@@ -1,6 +1,7 @@
 import type { ComponentType } from 'preact';
 import { apiPath, request, toAPIError, type APIError } from '../../api/client';
 import { href } from '../../app/router';
+import type { Subject } from '../../apply/inventories';
 import type { Link } from '../../components/Page';
 import type { Column } from '../../components/Table';
 import type { Scope } from '../../components/WriteScope';
@@ -33,6 +34,8 @@ export interface Kind<T extends Item> {
   /** Returns undefined if the object cannot be cloned. */
   clone: (item: T) => T | undefined;
   undeletable?: (item: T) => boolean;
+  /** Set it if `lictor apply` can manage the object. */
+  applySubject?: (item: T) => Subject;
   /** Replaces the list as the page to return to. */
   parent?: (item: T) => Link;
   /** Validates a draft and returns the request body. */

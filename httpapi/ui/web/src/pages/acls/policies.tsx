@@ -100,6 +100,7 @@ export const policies: Kind<Policy> = {
   blank: () => ({ ID: '', Name: '', Rules: route.peek().query.get('rules') ?? '' }),
   clone: (item) => ({ ...item, ID: '', Name: `${item.Name.replace('builtin/', '')}-copy` }),
   undeletable: isBuiltIn,
+  applySubject: (item) => ({ policy: item.Name }),
   Fields,
   Related,
 };

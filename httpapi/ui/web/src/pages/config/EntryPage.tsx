@@ -1,6 +1,7 @@
 import { useAction } from '../../api/useAction';
 import { useQuery } from '../../api/useQuery';
 import { href, navigate } from '../../app/router';
+import { Managed } from '../../apply/Managed';
 import { IfAllowed } from '../../auth/IfAllowed';
 import { Badge } from '../../components/Badge';
 import { confirmAction } from '../../components/Dialog';
@@ -14,12 +15,18 @@ import { kinds } from './kinds';
 export function EntryPage({ kind, name }: { kind: string; name: string }) {
   const query = useQuery<Entry | null>(entryPath(kind, name), { blocking: true, optional: true });
   const entry = query.data;
+  const id = `${kind}/${name}`;
   const { run, error } = useAction();
   async function remove(entry: Entry) {
     if (
       !(await confirmAction({
         title: 'Delete config entry?',
-        detail: `This deletes ${kind}/${name}.`,
+        detail: (
+          <div class="stack">
+            <p>This deletes {id}.</p>
+            <Managed subject={{ entry: id }} />
+          </div>
+        ),
         scope: 'global',
         action: 'Delete',
       }))
@@ -50,6 +57,7 @@ export function EntryPage({ kind, name }: { kind: string; name: string }) {
       }
     >
       <ErrorNotice error={error} />
+      <Managed subject={{ entry: id }} />
       <QueryState query={query}>{(stored) => <EntryForm stored={stored} />}</QueryState>
     </Page>
   );

@@ -1,9 +1,10 @@
 import { toAPIError, type APIError } from '../../api/client';
 import { useAction } from '../../api/useAction';
+import { Managed } from '../../apply/Managed';
 import { Dialog } from '../../components/Dialog';
 import { ErrorNotice } from '../../components/States';
 import { Diff } from '../../editor';
-import { formatEntry, replaceEntry, type Entry } from './entries';
+import { formatEntry, nameOf, replaceEntry, type Entry } from './entries';
 
 export interface Change {
   entry: Entry;
@@ -55,6 +56,7 @@ export function ReviewDialog({ change, onSaved, onConflict, onRefused, onClose }
           {conflict}
         </p>
       )}
+      <Managed subject={{ entry: `${change.entry.Kind}/${nameOf(change.entry)}` }} />
       <Diff before={formatEntry(change.current)} after={formatEntry(change.entry)} />
       <ErrorNotice error={error} />
       <div class="row end">

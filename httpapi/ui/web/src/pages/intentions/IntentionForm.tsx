@@ -1,6 +1,7 @@
 import { useAction } from '../../api/useAction';
 import { useEdit } from '../../app/edits';
 import { href, navigate, useUnsavedGuard } from '../../app/router';
+import { Managed } from '../../apply/Managed';
 import { ReadOnlyNotice } from '../../auth/IfAllowed';
 import { useAllowed, type Permission } from '../../auth/permissions';
 import { Form, Select, TextField } from '../../components/Form';
@@ -76,6 +77,7 @@ export function IntentionForm({ initial, isNew }: { initial: Intention; isNew?: 
           />
         )}
       </fieldset>
+      <Managed subject={{ entry: `service-intentions/${draft.DestinationName}` }} />
       <ErrorNotice error={error} />
       {!isNew && <EntryWarnings key={JSON.stringify(saved)} kind="service-intentions" name={saved.DestinationName} />}
       {readOnly ? (

@@ -1,6 +1,7 @@
 import { useAction } from '../../api/useAction';
 import { useQuery } from '../../api/useQuery';
 import { href, navigate } from '../../app/router';
+import { Managed } from '../../apply/Managed';
 import { IfAllowed } from '../../auth/IfAllowed';
 import { confirmAction } from '../../components/Dialog';
 import { Page } from '../../components/Page';
@@ -13,7 +14,12 @@ import { breadcrumbs, hasSlug, intentionsPath, intentionTitle, type Intention } 
 import { deleteIntention } from './write';
 
 async function remove(intention: Intention) {
-  const detail = `Wildcard intentions or the default policy will then decide ${intentionTitle(intention)}.`;
+  const detail = (
+    <div class="stack">
+      <p>Wildcard intentions or the default policy will then decide {intentionTitle(intention)}.</p>
+      <Managed subject={{ entry: `service-intentions/${intention.DestinationName}` }} />
+    </div>
+  );
   if (!(await confirmAction({ title: 'Delete intention?', detail, action: 'Delete', scope: 'global' }))) return;
   await deleteIntention(intention);
   toast('Intention deleted');

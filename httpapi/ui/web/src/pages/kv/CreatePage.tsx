@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { useEdit } from '../../app/edits';
 import { navigate, useUnsavedGuard } from '../../app/router';
+import { Managed } from '../../apply/Managed';
 import { confirmAction } from '../../components/Dialog';
 import { Form, TextField } from '../../components/Form';
 import { Card, Page } from '../../components/Page';
@@ -49,6 +50,7 @@ export function CreatePage({ prefix }: { prefix: string }) {
             onChange={setName}
           />
           <ValueFields name={name} draft={draft} onChange={setDraft} onValidate={setProblem} />
+          <Managed subject={{ key: name }} />
           <NoteField name={name} onChange={setNote} />
           <ErrorNotice error={error} />
           <div class="row">

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { mayLeave, navigate } from '../../app/router';
+import { Managed } from '../../apply/Managed';
 import { IfAllowed } from '../../auth/IfAllowed';
 import { Badge } from '../../components/Badge';
 import { Page, Tabs } from '../../components/Page';
@@ -56,6 +57,7 @@ export function KeyPage({ name, showHistory }: { name: string; showHistory: bool
         ]}
       />
       <ErrorNotice error={error} />
+      <Managed subject={{ key: name }} />
       <QueryState query={query}>
         {(current) =>
           showHistory ? (

@@ -1,6 +1,7 @@
 import { useMemo, useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
 import { useUnsavedGuard } from '../../app/router';
+import { Managed } from '../../apply/Managed';
 import { Badge } from '../../components/Badge';
 import { Checkbox } from '../../components/Form';
 import { count, formatBytes } from '../../components/format';
@@ -12,7 +13,7 @@ import { AtomicityNotice } from './AtomicityNotice';
 import { ContentDiff } from './ContentDiff';
 import { sizeOf } from './encoding';
 import { newMoveNote } from './history/deletions';
-import { applyBatches, batchWrites, overwrites, type PlannedWrite } from './plan';
+import { applyBatches, batchWrites, changedKeys, overwrites, type PlannedWrite } from './plan';
 import { useCloseSignal } from './useCloseSignal';
 
 interface Props {
@@ -50,6 +51,7 @@ export function PlanReview({ action, plan, onBack, onDone }: Props) {
   }
   return (
     <>
+      <Managed subject={{ keys: changedKeys(writes) }} />
       <AtomicityNotice batches={batches} />
       <div class="kv-scroll">
         <Table

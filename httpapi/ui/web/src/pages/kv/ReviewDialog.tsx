@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
+import { Managed } from '../../apply/Managed';
 import { Dialog } from '../../components/Dialog';
 import { ErrorNotice } from '../../components/States';
 import { ContentDiff } from './ContentDiff';
@@ -25,6 +26,9 @@ export function ReviewDialog({ name, title, action, before, after, onConfirm, on
   return (
     <Dialog scope="datacenter" wide title={title} onClose={onClose}>
       {children}
+      <Managed subject={{ key: name }}>
+        {after.TTL && <p>While the key has a TTL, a run that must change it fails as a whole.</p>}
+      </Managed>
       {before?.Session && <div class="notice info">A session holds the lock on this key and will keep it.</div>}
       <ContentDiff before={before} after={after} />
       <NoteField name={name} onChange={setNote} />

@@ -1,4 +1,5 @@
 import { request } from '../../api/client';
+import { Managed } from '../../apply/Managed';
 import { confirmAction } from '../../components/Dialog';
 import { count } from '../../components/format';
 import { toast } from '../../components/Toast';
@@ -11,6 +12,7 @@ async function confirmDeletion(name: string, warning: string, recursive: boolean
   const detail = (
     <div class="stack">
       <p>{warning}</p>
+      <Managed subject={recursive ? { folder: name } : { key: name }} />
       <NoteField name={name} recursive={recursive} onChange={(text) => (note = text)} />
     </div>
   );

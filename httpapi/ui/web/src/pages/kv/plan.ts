@@ -41,6 +41,10 @@ export async function planWrites(writes: Write[]): Promise<PlannedWrite[]> {
 
 export const overwrites = ({ current, content }: PlannedWrite) => current !== null && !sameContent(current, content);
 
+/** Returns the keys that are written or deleted. */
+export const changedKeys = (writes: Write[]) =>
+  writes.flatMap(({ key, source, deleteSource }) => (source && deleteSource ? [key, source.Key] : [key]));
+
 function sourceOperations({ source, deleteSource }: Write): Operation[] {
   if (!source) return [];
   const check: Operation = { Verb: 'check-index', Key: source.Key, Index: source.ModifyIndex };

@@ -1,6 +1,7 @@
 import { useMemo, useState } from 'preact/hooks';
 import { useAction } from '../../../api/useAction';
 import { useUnsavedGuard } from '../../../app/router';
+import { Managed } from '../../../apply/Managed';
 import { Badge } from '../../../components/Badge';
 import { Dialog } from '../../../components/Dialog';
 import { count } from '../../../components/format';
@@ -53,6 +54,7 @@ export function PromoteDialog({ folder, differences: initial, onClose }: Props) 
       <p>
         {total('create')} to create, {total('update')} to overwrite, {total('delete')} to delete.
       </p>
+      <Managed subject={{ keys: differences.map(({ name }) => folder + name) }} />
       <AtomicityNotice batches={batches} />
       <div class="kv-scroll">
         <Table

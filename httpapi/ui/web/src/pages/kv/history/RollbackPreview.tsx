@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { Managed } from '../../../apply/Managed';
 import { Badge, type Tone } from '../../../components/Badge';
 import { count, formatTime } from '../../../components/format';
 import { Card, Facts } from '../../../components/Page';
@@ -123,6 +124,7 @@ export function RollbackPreview({ to, plan }: { to: string; plan: Plan }) {
   );
   return (
     <>
+      <Managed subject={{ keys: Changes.map(({ Key }) => Key) }} />
       <ChangeWarnings changes={Changes} />
       <Warning
         when={plan.UnknownTTL.length}
