@@ -1,4 +1,4 @@
-import type { Agent } from './support/agent';
+import { Agent } from './support/agent';
 import { audit, auditNarrow, expect, markup, test } from './support/fixtures';
 
 async function register(agent: Agent, name: string, upstreams: string[] = [], Status = 'passing') {
@@ -130,4 +130,22 @@ test('routing follows routes, splits, redirects and failover', async ({ page, op
   await auditNarrow(page, 'routing');
   await page.getByRole('link', { name: 'Edit service-resolver chain-old' }).click();
   await expect(page.getByRole('textbox')).toContainText('"Redirect"');
+});
+
+test('the default follows a wildcard intention', async ({ page, open }) => {
+  const agent = await Agent.start('server', { server: true, bootstrap: true, acl: { enabled: false } });
+  const main = page.getByRole('main');
+  try {
+    await agent.waitForNodes(1);
+    await register(agent, 'web', ['db']);
+    await register(agent, 'db');
+    await open(`${agent.url}/ui/dc1/services/web/topology`, '');
+    await expect(main).toContainText('Connections that match no intention are allowed');
+    await configure(agent, 'service-intentions', '*', { Sources: [{ Name: '*', Action: 'deny' }] });
+    await expect(main).toContainText('Connections that match no other intention are denied by the wildcard intention');
+    await expect(main).not.toContainText('are allowed');
+    await audit(page, 'topology-wildcard');
+  } finally {
+    await agent.stop();
+  }
 });

@@ -7,6 +7,7 @@ import { summaryCounts, unhealthyFirst, worst, type Counts } from '../../../cata
 import { StatusCounts } from '../../../catalog/Status';
 import { matches, Search } from '../../../components/Form';
 import { Empty, Loading, QueryState } from '../../../components/States';
+import type { Intention } from '../../intentions/intentions';
 import { ConsulServersNotice, lacksSummaries } from '../ConsulServers';
 import { withInstanceHealth } from '../serviceHealth';
 import { EdgeList } from './EdgeList';
@@ -45,6 +46,16 @@ function collect(local: LocalEdge[], inPeers: Edge[], measured?: (Traffic & Edge
     .filter((edge) => (edge.Requests || edge.Connections) && !known.has(edgeKey(edge)))
     .map(({ Name, Peer, Datacenter }) => ({ Name, Peer, Datacenter, Source: 'metrics' }));
   return { edges: [...configured, ...others], traffic: measured && new Map(measured.map((edge) => [edgeKey(edge), edge])) };
+}
+
+/** A wildcard intention replaces the default policy, so without knowing the intentions this says nothing. */
+function describeDefault(catchAll: Intention | null | undefined, edge?: LocalEdge) {
+  if (catchAll) {
+    const result = catchAll.Action === 'allow' ? 'allowed' : 'denied';
+    return ` Connections that match no other intention are ${result} by the wildcard intention * → *.`;
+  }
+  if (catchAll === undefined || !edge) return '';
+  return ` Connections that match no intention are ${edge.Intention.DefaultAllow ? 'allowed' : 'denied'}.`;
 }
 
 interface GraphProps extends Props {
@@ -92,7 +103,7 @@ function Graph({ service, health, summary, peers, metrics }: GraphProps) {
           ? 'The caller’s proxy measures the traffic of each edge.'
           : 'The graph shows configuration, not measured traffic.'}
         {metrics?.Truncated && ' There are too many edges to show the traffic of all.'}
-        {localEdge && ` Connections that match no intention are ${localEdge.Intention.DefaultAllow ? 'allowed' : 'denied'}.`}
+        {describeDefault(peers.catchAll, localEdge)}
       </p>
     </>
   );

@@ -1,7 +1,7 @@
 import { apiPath } from '../../../api/client';
 import { useQuery } from '../../../api/useQuery';
 import type { ServiceSummary } from '../../../catalog/types';
-import { intentionsPath, type Intention } from '../../intentions/intentions';
+import { findDeciding, intentionsPath, type Intention } from '../../intentions/intentions';
 import type { Details } from '../useService';
 import { edgeKey, type Edge } from './edges';
 
@@ -30,10 +30,11 @@ export function usePeerEdges(service: string, enabled: boolean) {
     params: { list: 'upstreams', limit: maxUpstreams },
     poll,
   });
-  const intentions = useQuery<Record<string, Intention[] | null>>(enabled ? `${intentionsPath}/match` : null, {
+  const intentions = useQuery<Record<string, Intention[] | null>>(`${intentionsPath}/match`, {
     params: { by: 'destination', name: service },
     poll,
   });
+  const inbound = intentions.data && (Object.values(intentions.data)[0] ?? []);
   const inPeers = details.data?.Upstreams?.filter((u) => u.DestinationPeer) ?? [];
   const peers = [...new Set(inPeers.map((u) => u.DestinationPeer))];
   const imported = useQuery<ServiceSummary[] | null>(inPeers.length ? '/v1/internal/ui/services' : null, {
@@ -50,12 +51,15 @@ export function usePeerEdges(service: string, enabled: boolean) {
     details.error && `Upstreams in peers may be missing: ${details.error.message}`,
     (details.data?.Total ?? 0) > maxUpstreams &&
       `Only the first ${maxUpstreams} upstreams were searched for peers. The Upstreams tab lists all.`,
-    intentions.error &&
+    enabled &&
+      intentions.error &&
       `Callers in peers may be missing: ${intentions.error.status === 403 ? 'your token lacks intention:read.' : intentions.error.message}`,
   ];
   return {
     upstreams: distinct(upstreams),
-    downstreams: distinct(callers(Object.values(intentions.data ?? {})[0] ?? [])),
+    downstreams: distinct(callers(enabled ? (inbound ?? []) : [])),
+    /** The intention * → *: null if there is none, and undefined if that is unknown. */
+    catchAll: inbound && (findDeciding(inbound, '*', '*') ?? null),
     gaps: gaps.filter((gap) => typeof gap === 'string'),
     loading: enabled && [details, intentions].some((query) => query.data === undefined && !query.error),
   };
