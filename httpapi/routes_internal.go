@@ -49,11 +49,12 @@ func internalRoutes(s *Server) []route {
 			Response:   []*summary.Node{},
 		})),
 		on("/v1/internal/ui/services/page", bind(get, h.servicePage, spec.Operation{
-			Summary:    "Read one page of the service summaries, the unhealthiest first. `Nodes` is null.",
+			Summary: "Read one page of the service summaries, the unhealthiest first. `Nodes` is null. If `search` matches no service, " +
+				"it selects those with an instance whose ID, node name or address contains the whole text.",
 			Permission: discoveryACL,
 			Features:   spec.Read,
 			Params: append(pageParams("name, peer, tags or external sources", "`service`, `health` or `instances`"),
-				spec.String("kind", "Comma-separated: `service`, `in-mesh`, `not-in-mesh`, `connect-proxy` or a kind of gateway. By default, all but `connect-proxy`.")),
+				spec.String("kind", "Comma-separated: `service`, `in-mesh`, `not-in-mesh`, `imported`, `connect-proxy` or a kind of gateway. By default, all but `connect-proxy`.")),
 			Response: summary.ServicePage{},
 		})),
 		on("/v1/internal/ui/nodes/page", bind(get, h.nodePage, spec.Operation{

@@ -2,9 +2,12 @@ package httpapi
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -69,6 +72,45 @@ func TestAgentPagesListsOfOlderServers(t *testing.T) {
 			if lists.Replace(got) != lists.Replace(want) || h2.Get(filtered) != h.Get(filtered) || h2.Get("X-Consul-Index") != "" {
 				t.Errorf("%s:\n got %s %v\nwant %s %v", path, got, h2, want, h)
 			}
+		}
+	}
+}
+
+func TestServiceSearchFindsInstances(t *testing.T) {
+	s := newCatalogServer(t, acl.AllowAll())
+	registerPagedQueries(s.views)
+	for _, body := range []string{
+		`{"Node": "web-host", "Address": "192.0.2.1", "Service": {"Service": "web", "ID": "Task-7", "Port": 80}}`,
+		`{"Node": "web-host", "Address": "192.0.2.1", "Service": {"Service": "logs", "ID": "a\"b\u0060(c", "Port": 81}}`,
+		`{"Node": "other", "Address": "192.0.2.2", "Service": {"Service": "web", "Address": "2001:db8::1", "Port": 80}}`,
+	} {
+		if status, _, text := s.do("PUT", "/v1/catalog/register", body); status != http.StatusOK {
+			t.Fatal(text)
+		}
+	}
+	for search, want := range map[string]string{
+		"web":                    "web 2",
+		" task-7 ":               "web 2",
+		"WEB-HOST":               "logs 1 web 2",
+		"192.0.2.2":              "web 2",
+		"192.0.2.1:81":           "logs 1",
+		"[2001:db8::1]:80":       "web 2",
+		"a\"b`(c":                "logs 1",
+		"t.sk":                   "",
+		"\xff":                   "",
+		strings.Repeat("(", 512): "",
+	} {
+		status, _, body := s.do("GET", "/v1/internal/ui/services/page?sort=service&search="+url.QueryEscape(search), "")
+		var page summary.ServicePage
+		if err := json.Unmarshal([]byte(body), &page); err != nil {
+			t.Fatalf("%q: %d %s", search, status, body)
+		}
+		var got []string
+		for _, row := range page.Services {
+			got = append(got, row.Name, strconv.Itoa(row.InstanceCount))
+		}
+		if strings.Join(got, " ") != want || page.Total != 2 {
+			t.Errorf("%q: got %q of %d services, want %q of 2", search, got, page.Total, want)
 		}
 	}
 }

@@ -11,12 +11,16 @@ import (
 )
 
 // serviceKinds are the values by which PageServices selects.
-var serviceKinds = []string{"service", "in-mesh", "not-in-mesh",
+var serviceKinds = []string{"service", "in-mesh", "not-in-mesh", "imported",
 	catalog.ConnectProxy, catalog.IngressGateway, catalog.TerminatingGateway, catalog.MeshGatewayKind, catalog.APIGateway}
 
 // PageServices builds a page from the result of ServicesQuery, which it does not modify. All pages and searches thus share one
 // catalog scan. kinds is comma-separated; "" selects all but sidecar proxies, whose checks count towards their services.
-func PageServices(w *fairqueue.Work, all []*ListedService, kinds string, q *PageRequest) (page ServicePage, err error) {
+func PageServices(w *fairqueue.Work, all []*ListedService, kinds string, q *PageRequest) (ServicePage, error) {
+	return pageServices(w, servicePager, all, kinds, q)
+}
+
+func pageServices(w *fairqueue.Work, p pager[*ListedService], all []*ListedService, kinds string, q *PageRequest) (page ServicePage, err error) {
 	wanted := strings.Split(kinds, ",")
 	for _, kind := range wanted {
 		if kinds != "" && !slices.Contains(serviceKinds, kind) {
@@ -35,7 +39,7 @@ func PageServices(w *fairqueue.Work, all []*ListedService, kinds string, q *Page
 		}
 	}
 	page.Health = instances.byName()
-	page.Services, page.PageCounts, err = servicePager.page(w, rows, q)
+	page.Services, page.PageCounts, err = p.page(w, rows, q)
 	for i, s := range page.Services {
 		page.Services[i] = new(*s)
 		page.Services[i].Nodes = nil // Consul servers ignore OmitNodes
@@ -53,6 +57,8 @@ func (s *ListedService) hasKind(kind string) bool {
 	switch {
 	case kind == "":
 		return s.Kind != catalog.ConnectProxy
+	case kind == "imported":
+		return s.PeerName != "" && s.hasKind("")
 	case s.Kind != "":
 		return s.Kind == kind
 	case s.ConnectNative || s.ConnectedWithProxy || s.ConnectedWithGateway:

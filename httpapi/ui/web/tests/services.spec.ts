@@ -254,3 +254,17 @@ test('an alias check is the cause only if no other check is as unhealthy', async
   }
   await agent.api('PUT', '/v1/catalog/deregister', { Node });
 });
+
+test('the search finds a service by the ID, node or address of an instance', async ({ page, open, agent }) => {
+  await register(agent, 'sought-host', { Service: 'wanted', ID: '_nomad-task-5f0c', Address: '198.51.100.77' });
+  await register(agent, 'second-host', { Service: 'wanted' });
+  await open('/ui/dc1/services');
+  for (const search of ['task-5F0C', 'sought-host', '198.51.100.77', '198.51.100.77:8080']) {
+    await page.getByRole('searchbox').fill(`${search}x`);
+    await expect(page.getByText('No services match')).toBeVisible();
+    await page.getByRole('searchbox').fill(search);
+    await expect(page.locator('tbody tr')).toHaveText([/^wanted2\spassing/]);
+  }
+  for (const Node of ['sought-host', 'second-host']) await agent.api('PUT', '/v1/catalog/deregister', { Node });
+});
+

@@ -27,6 +27,7 @@ const kinds: [string, string][] = [
   ['service', 'Service'],
   ['in-mesh', 'In the mesh'],
   ['not-in-mesh', 'Not in the mesh'],
+  ['imported', 'Imported from a peer'],
   ...Object.entries(kindTitles),
 ];
 
