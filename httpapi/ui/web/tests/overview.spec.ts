@@ -161,3 +161,17 @@ test('the totals do not vouch for what a token may not read', async ({ page, ope
   await expect(card('Service instances')).toContainText('None is visible to your token');
   await audit(page, 'overview-restricted');
 });
+
+test('a search for a service finds the failing check of its node', async ({ page, open, agent }) => {
+  const rows = page.getByRole('region', { name: 'Failing checks' }).locator('tbody tr');
+  const nodes = { 'down-1': 'stranded', 'down-2': 'unrelated' };
+  for (const [Node, Service] of Object.entries(nodes)) {
+    const Check = { Name: 'Agent alive', Status: 'critical' };
+    await agent.api('PUT', '/v1/catalog/register', { Node, Address: '192.0.2.1', Service: { Service }, Check });
+  }
+  await open('/ui/dc1/overview');
+  await page.getByRole('searchbox').fill('Strand');
+  await expect(rows).toHaveText([/All on the nodedown-1/]);
+  await audit(page, 'overview-search');
+  for (const Node of Object.keys(nodes)) await agent.api('PUT', '/v1/catalog/deregister', { Node });
+});

@@ -89,6 +89,15 @@ test('peer two clusters, browse an imported service and delete the peering', asy
   await expect(rows.getByRole('cell')).toHaveText(['billing', 'Passing', 'app-1', '192.0.2.2:80', markup]);
   await register(west, '192.0.2.2', { Status: 'critical' });
   await expect(rows).toHaveText([/Critical/]);
+  await open(`${east.url}/ui/dc1/overview`);
+  await expect(page.getByRole('region', { name: 'Service instances' })).toContainText(/1\scritical/);
+  const imports = page.getByRole('region', { name: 'Failing imported services' });
+  await expect(imports.locator('tbody tr')).toHaveText([/billingwest1\scritical/]);
+  await expect(page.getByRole('region', { name: 'Failing checks' })).toContainText('No failing checks in this cluster');
+  await audit(page, 'overview-imported');
+  await auditNarrow(page, 'overview-imported');
+  await imports.getByRole('link', { name: 'billing' }).click();
+  await expect(page.getByText('The peer west reports failing instances, but exports only their status')).toBeVisible();
   await audit(page, 'imported-service');
   await follow('west');
   await expect(rows).toHaveText([/billing1\scritical/]);

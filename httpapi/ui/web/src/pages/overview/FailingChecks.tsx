@@ -6,33 +6,45 @@ import type { History } from '../../catalog/history/events';
 import { Badge } from '../../components/Badge';
 import { matches, Search } from '../../components/Form';
 import { NodeLink } from '../../components/NodeLink';
-import { Empty } from '../../components/States';
+import { Empty, ErrorNotice, Loading } from '../../components/States';
 import { Table } from '../../components/Table';
 import { unplanned, type Check } from './check';
 import { QueryCard } from './QueryCard';
 import { ServiceCell } from './ServiceCell';
+import { useServicesByNode } from './useServicesByNode';
 
 /** Also the sort key: "critical" precedes "warning". */
 const key = (check: Check) => `${check.Status}\n${check.Node}\n${check.CheckID}`;
 
-export function FailingChecks({ query, history }: { query: Query<{ checks: Check[] }>; history?: History }) {
+interface Props {
+  query: Query<{ checks: Check[] }>;
+  history?: History;
+  /** An instance that is imported from a peer fails. */
+  importsFail: boolean;
+}
+
+export function FailingChecks({ query, history, importsFail }: Props) {
   const [search, setSearch] = useQueryParam('search');
   const failing = { ...query, data: query.data && unplanned(query.data.checks) };
+  // A failing node check fails every service on the node, so a search for one of them finds it.
+  const services = useServicesByNode(Boolean(search && failing.data?.some((c) => !c.ServiceID)));
+  const isFound = (c: Check) =>
+    matches(search, c.Status, c.Name, c.Node, c.ServiceName || services.on(c.Node), c.ServiceID, c.CheckID, c.Output);
+  const none = `No failing checks${importsFail ? ' in this cluster' : ''}${settings.ACLs ? ' are visible to your token' : ''}`;
   return (
     <QueryCard title="Failing checks" query={failing} needs="node:read">
       {(checks) =>
         checks.length === 0 ? (
-          <Empty title={settings.ACLs ? 'No failing checks are visible to your token' : 'No failing checks'} />
+          <Empty title={none} />
         ) : (
           <>
             <Search label="Search failing checks" value={search} onChange={setSearch} />
+            <ErrorNotice error={services.error} />
             <Table
               label="Failing checks"
               rowKey={key}
-              empty={<Empty title="No failing check matches the search" />}
-              rows={checks
-                .filter((c) => matches(search, c.Status, c.Name, c.Node, c.ServiceName, c.ServiceID, c.CheckID, c.Output))
-                .sort((a, b) => key(a).localeCompare(key(b)))}
+              empty={services.loading ? <Loading /> : <Empty title="No failing check matches the search" />}
+              rows={checks.filter(isFound).sort((a, b) => key(a).localeCompare(key(b)))}
               columns={[
                 {
                   title: 'Status',
@@ -45,7 +57,7 @@ export function FailingChecks({ query, history }: { query: Query<{ checks: Check
                 },
                 { title: 'Service', cell: (c) => <ServiceCell check={c} /> },
                 { title: 'Node', cell: (c) => <NodeLink node={c.Node} /> },
-                { title: 'Check', class: 'wide-only', cell: (c) => c.Name },
+                { title: 'Check', class: 'wide-only', cell: (c) => <div class="check-name">{c.Name}</div> },
                 { title: 'Output', class: 'wide-only', cell: (c) => <code class="excerpt">{c.Output || c.Notes}</code> },
               ]}
             />

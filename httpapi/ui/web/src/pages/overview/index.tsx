@@ -6,6 +6,7 @@ import { Charts } from './Charts';
 import type { Check } from './check';
 import { Drained } from './Drained';
 import { FailingChecks } from './FailingChecks';
+import { FailingImports, useFailingImports } from './FailingImports';
 import './overview.css';
 import { RecentChanges, useRecentHistory } from './RecentChanges';
 import { Replicas } from './Replicas';
@@ -23,12 +24,14 @@ export default function Overview() {
     'service-checks': backupService,
   });
   const history = useRecentHistory();
+  const imports = useFailingImports();
   return (
     <Page title="Overview">
       <div class="stack overview">
         <UnreachableServers servers={unreachable} />
         <Replicas />
-        <FailingChecks query={checks} history={history} />
+        <FailingChecks query={checks} history={history} importsFail={Boolean(imports.data?.Matches)} />
+        <FailingImports query={imports} />
         <Summary autopilot={autopilot} />
         <Drained query={checks} history={history} />
         <RecentChanges history={history} />

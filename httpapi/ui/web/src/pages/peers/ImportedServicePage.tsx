@@ -27,6 +27,12 @@ export function ImportedServicePage({ peer, name }: { peer: string; name: string
       breadcrumbs={[...breadcrumbs(), { title: peer, href: href('peers', peer) }]}
     >
       <StateNotice state={peering?.State} />
+      {rows.some(({ status }) => status === 'critical' || status === 'warning') && (
+        <p class="notice info">
+          The peer {peer} reports failing instances, but exports only their status. To see the check and its output, open this
+          service in that cluster.
+        </p>
+      )}
       <QueryState query={query}>
         {() => (
           <SearchTable
