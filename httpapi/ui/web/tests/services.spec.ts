@@ -268,3 +268,29 @@ test('the search finds a service by the ID, node or address of an instance', asy
   for (const Node of ['sought-host', 'second-host']) await agent.api('PUT', '/v1/catalog/deregister', { Node });
 });
 
+test('Back, Forward and a reload return to the scroll position', async ({ page, open, agent }) => {
+  const scrolled = () => page.evaluate(() => scrollY);
+  const rows = page.locator('tbody tr');
+  await Promise.all(Array.from({ length: 150 }, (_, i) => register(agent, 'scroll-host', { Service: `scroll-${i}` })));
+  await open('/ui/dc1/services?filter=scroll&page=3');
+  const link = rows.getByRole('link', { name: 'scroll-140' });
+  await link.scrollIntoViewIfNeeded();
+  const position = await scrolled();
+  expect(position).toBeGreaterThan(1000);
+  await link.click();
+  await expect(page.getByRole('heading', { name: 'scroll-140' })).toBeVisible();
+  await page.goBack();
+  await expect(rows).toHaveCount(50);
+  await expect.poll(scrolled).toBe(position);
+
+  await page.mouse.wheel(0, -500);
+  await expect.poll(() => page.evaluate(() => history.state as unknown)).toMatchObject({ scrollY: position - 500 });
+  await page.goForward();
+  await expect(page.getByRole('heading', { name: 'scroll-140' })).toBeInViewport();
+  await page.goBack();
+  await expect.poll(scrolled).toBe(position - 500);
+  await page.reload();
+  await expect(rows).toHaveCount(50);
+  await expect.poll(scrolled).toBe(position - 500);
+  await agent.api('PUT', '/v1/catalog/deregister', { Node: 'scroll-host' });
+});

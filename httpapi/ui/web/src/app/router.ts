@@ -1,5 +1,6 @@
 import { signal } from '@preact/signals';
 import { useLayoutEffect } from 'preact/hooks';
+import { restoreScroll, saveScroll, startScrollRestoration } from './scroll';
 import { sections } from './sections';
 import { settings, uiBase } from './settings';
 
@@ -38,6 +39,7 @@ let currentURL = location.href;
 
 /** Shows another page without asking about unsaved changes. */
 export function navigate(url: string, { replace = false } = {}) {
+  if (!replace) saveScroll();
   if (replace) history.replaceState(history.state, '', url);
   else history.pushState(null, '', url);
   currentURL = location.href;
@@ -89,9 +91,11 @@ export function startRouter() {
   const icon = document.querySelector<HTMLLinkElement>('link[rel=icon]');
   icon?.setAttribute('href', icon.href);
   document.addEventListener('click', followLink);
+  startScrollRestoration();
   addEventListener('popstate', () => {
-    if (mayLeave()) navigate(location.href, { replace: true });
-    else history.pushState(null, '', currentURL);
+    if (!mayLeave()) return history.pushState(null, '', currentURL);
+    navigate(location.href, { replace: true });
+    restoreScroll();
   });
   addEventListener('beforeunload', (event) => {
     if (unsavedForms > 0) event.preventDefault();
