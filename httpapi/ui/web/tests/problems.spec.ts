@@ -54,24 +54,27 @@ test('root causes come first, text stays text, and the list goes with its cause'
 
 test('each code appears once with one error on each line, and only titles that need action are red', async ({ page, open }) => {
   const json = [
-    problem('harmless', { NeedsAction: false, Error: 'a * b' }),
     problem('recent', { Persistent: false }),
     problem('shared', { Subject: 'one', Persistent: false }),
+    problem('shared', { Subject: 'odd', Advice: 'Special advice.' }),
     problem('shared', { Subject: 'two', Error: '2 errors occurred: * first * second 1 error occurred: * third' }),
     problem('effect', { CausedBy: 'shared' }),
+    problem('harmless', { NeedsAction: false, Error: 'a * b' }),
   ];
   await page.route('**/v1/agent/problems*', (route) => route.fulfill({ json }));
   await open('/ui/dc1/overview');
   await expect(problems(page).getByRole('listitem')).toHaveText([
+    'error of recent',
     'one: error of shared',
     'two: first',
     'two: second',
     'two: third',
+    'odd: error of shared',
     'a * b',
-    'error of recent',
   ]);
   await expect(page.getByText('Advice for shared')).toHaveCount(1);
-  await expect(problems(page)).toContainText('shared, needs action, 24 times');
+  await expect(problems(page)).toContainText('shared, needs action, 36 times');
+  await expect(problems(page)).toContainText('thirdAdvice for shared.odd: error of sharedSpecial advice.');
   expect(await redTexts(problems(page))).toEqual(['Summary of shared']);
   await expect(overviewLink(page)).toHaveText('Overview1');
 });
@@ -122,6 +125,29 @@ test('a lost quorum is red and precedes the problems, also on a phone', async ({
     await expect(banner(page)).toBeInViewport({ ratio: 1 });
   } finally {
     await Promise.all([first.stop(), second.stop()]);
+  }
+});
+
+test('after two of three servers are killed, the missing leader comes first and no advice discards data', async ({
+  page,
+  open,
+}) => {
+  const config = { server: true, bootstrap_expect: 3, performance: { raft_multiplier: 2 } };
+  const first = await Agent.start('killed-1', config);
+  const second = await Agent.start('killed-2', { ...config, retry_join: [first.lan] });
+  const survivor = await Agent.start('survivor', { ...config, retry_join: [first.lan, second.lan] });
+  try {
+    await survivor.waitForNodes(3);
+    await Promise.all([first.stop(), second.stop()]);
+    await open(`${survivor.url}/ui/dc1/overview`);
+    await expect(problems(page)).toContainText('join_incomplete', { timeout: 90_000 });
+    await expect(problems(page)).toContainText('no_leader');
+    await expect(problems(page).locator('strong').first()).toHaveText('The cluster has no leader');
+    await expect(problems(page)).not.toContainText('empty data directory');
+    await audit(page, 'problems-quorum');
+    await auditNarrow(page, 'problems-quorum');
+  } finally {
+    await Promise.all([first, second, survivor].map((agent) => agent.stop()));
   }
 });
 

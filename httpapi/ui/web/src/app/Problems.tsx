@@ -21,7 +21,7 @@ interface Problem {
 /** The problems that share a code. `needsAction` is the condition of the alert LictorAgentProblem. */
 export type ProblemGroup = Problem & { subjects: Problem[]; needsAction: boolean };
 
-/** Polls the problems of the agent that serves the UI. Those that need action come first. It returns none if the request fails. */
+/** Polls the problems of the agent that serves the UI. They keep the agent's order. It returns none if the request fails. */
 export function useProblems(): ProblemGroup[] {
   const { data, error } = useQuery<Problem[]>('/v1/agent/problems', { poll: 3000, stopIfDenied: true, urgent: true });
   if (error || !data) return [];
@@ -30,33 +30,43 @@ export function useProblems(): ProblemGroup[] {
     .map((first) => {
       const subjects = data.filter(({ Code }) => Code === first.Code);
       return { ...first, subjects, needsAction: subjects.some((p) => p.NeedsAction && p.Persistent && !p.CausedBy) };
-    })
-    .sort((a, b) => Number(b.needsAction) - Number(a.needsAction));
+    });
 }
 
 /** Splits lists of the form "2 errors occurred: * first * second", which the agent has put on one line. */
 const errorLines = (text: string) =>
   /errors? occurred: \* /.test(text) ? text.split(/ ?\d+ errors? occurred: \* | \* /).filter(Boolean) : [text];
 
+function Errors({ problems }: { problems: Problem[] }) {
+  return (
+    <ul>
+      {problems.flatMap(({ Subject, Error }) =>
+        errorLines(Error).map((line, i) => (
+          <li key={`${Subject}/${i}`}>
+            {Subject && `${Subject}: `}
+            <code>{line}</code>
+          </li>
+        )),
+      )}
+    </ul>
+  );
+}
+
+/** Each advice follows the errors that it is for, because a step that is right for one subject can harm another. */
 function Entry({ group }: { group: ProblemGroup }) {
-  const { Code, Summary, Advice, CausedBy, subjects, needsAction } = group;
+  const { Code, Summary, CausedBy, subjects, needsAction } = group;
   const failures = subjects.reduce((sum, { Count }) => sum + Count, 0);
   const since = formatTime(Math.min(...subjects.map(({ Since }) => Date.parse(Since))));
   const last = formatTime(Math.max(...subjects.map(({ Last }) => Date.parse(Last))));
   return (
     <div>
       <strong class={needsAction ? 'needs-action' : undefined}>{Summary.charAt(0).toUpperCase() + Summary.slice(1)}</strong>
-      <ul>
-        {subjects.flatMap(({ Subject, Error }) =>
-          errorLines(Error).map((line, i) => (
-            <li key={`${Subject}/${i}`}>
-              {Subject && `${Subject}: `}
-              <code>{line}</code>
-            </li>
-          )),
-        )}
-      </ul>
-      {!CausedBy && <p>{Advice}</p>}
+      {[...Map.groupBy(subjects, ({ Advice }) => Advice)].map(([advice, problems]) => (
+        <div key={advice}>
+          <Errors problems={problems} />
+          {!CausedBy && <p>{advice}</p>}
+        </div>
+      ))}
       <small>
         <code>{Code}</code>, {needsAction && 'needs action, '}
         {failures > 1 ? `${count(failures, 'time')} since ${since}, last` : 'once'} on {last}
