@@ -23,9 +23,10 @@ interface TableProps<T> {
 export function Table<T>({ label, rows, rowKey, columns, empty, pageSize = 100 }: TableProps<T>) {
   const [limit, setLimit] = useState(pageSize);
   if (rows.length === 0) return <>{empty}</>;
+  const narrowColumns = columns.filter((column) => !column.class?.includes('wide-only')).length;
   return (
     <div class="table" tabIndex={0} role="group" aria-label={label}>
-      <table aria-label={label}>
+      <table aria-label={label} style={{ '--columns': columns.length, '--narrow-columns': narrowColumns }}>
         <thead>
           <tr>
             {columns.map((column) => (

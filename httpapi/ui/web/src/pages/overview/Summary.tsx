@@ -31,7 +31,9 @@ export function Summary({ autopilot }: { autopilot: Query<AutopilotState> }) {
       <QueryCard title="Leader" query={autopilot} needs="operator:read">
         {({ Servers, Leader, Healthy }) => (
           <>
-            <p class="figure">{Servers[Leader]?.Name ?? 'None'}</p>
+            <p class="figure node-name" title={Servers[Leader]?.Name}>
+              {Servers[Leader]?.Name ?? 'None'}
+            </p>
             <p>{Healthy ? <Badge tone="passing">Servers healthy</Badge> : <Badge tone="critical">Servers degraded</Badge>}</p>
           </>
         )}
