@@ -1,4 +1,4 @@
-import type { Locator, Page } from '@playwright/test';
+import type { Locator } from '@playwright/test';
 import type { Agent } from './support/agent';
 import { audit, auditNarrow, expect, test } from './support/fixtures';
 import { field, refused } from './support/forms';
