@@ -97,11 +97,12 @@ func (s *Service) reportRejections(cluster State, before map[string]bool) map[st
 	for _, x := range cluster.Servers {
 		if x.rejection != "" && x.Status == aliveStatus && (x.outdated || x.LastIndex > 0) {
 			rejected[x.Name] = true
-			fix := "stop it and delete its data directory"
+			fix := "To add that server to this cluster, stop it and move its data directory aside, which may hold another cluster's only data."
 			if x.outdated {
-				fix = "upgrade it"
+				fix = "Upgrade that server."
 			}
-			s.Node.Problems.Report(problem.ServerRejected, x.Name, errors.New(x.rejection), "server", x.ID, "address", x.Address, "fix", fix)
+			err := problem.WithAdvice(errors.New(x.rejection), fix)
+			s.Node.Problems.Report(problem.ServerRejected, x.Name, err, "server", x.ID, "address", x.Address, "fix", fix)
 		}
 	}
 	for name := range before {

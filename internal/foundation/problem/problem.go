@@ -24,7 +24,7 @@ type Problem struct {
 	Summary     string    // what fails
 	Subject     string    `json:",omitempty"` // the server, datacenter or other party; for a listener, the last peer that it refused
 	Error       string    // the last error, which can contain text from a peer
-	Advice      string    // the usual remedy
+	Advice      string    // the usual remedy, or that of this error
 	Since       time.Time // of the first failure after the last success
 	Last        time.Time // of the last failure
 	Count       uint64    // failures since then
@@ -36,7 +36,7 @@ type Problem struct {
 // A Kind describes the problems that share a Code.
 type Kind struct {
 	Code            Code
-	Summary, Advice string
+	Summary, Advice string // Advice must destroy no data; see WithAdvice
 	// After is how long failures must repeat to be persistent. Zero means 15 s. It must exceed what a restart or an election causes.
 	After time.Duration
 	// Expires is the time without a report after which a problem is removed. Zero means five minutes.

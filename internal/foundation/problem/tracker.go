@@ -51,6 +51,7 @@ type state struct {
 
 type entry struct {
 	key, subject, err string
+	advice            string // replaces that of the kind, unless it is empty
 	since, last       time.Time
 	count             uint64
 	expiry            *time.Timer
@@ -121,13 +122,14 @@ func (t *Tracker) fail(code Code, f failure) {
 	}
 	subject := shorten.Text(Redact(f.subject), maxSubjectBytes)
 	text := shorten.WithEllipsis(Redact(f.err.Error()), maxErrorBytes)
-	if p, due := t.record(s, f.key, subject, text); due {
+	if p, due := t.record(s, f, subject, text); due {
 		t.logFailure(s, p, f.details)
 	}
 }
 
 // record adds a failure, and returns the problem if a log line is due.
-func (t *Tracker) record(s *state, key, subject, text string) (_ Problem, due bool) {
+func (t *Tracker) record(s *state, f failure, subject, text string) (_ Problem, due bool) {
+	key, advice := f.key, adviceOf(f.err)
 	variant := variantOf(key, subject, text)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -149,6 +151,7 @@ func (t *Tracker) record(s *state, key, subject, text string) (_ Problem, due bo
 	}
 	e := s.entries[i]
 	e.subject, e.err, e.last, e.count = strings.Clone(subject), text, now, e.count+1
+	e.advice = advice
 	e.expiry.Reset(s.Expires)
 	if !t.lineIsDue(s, e, variant) {
 		return Problem{}, false
@@ -202,7 +205,7 @@ func (t *Tracker) cause(s *state) Code {
 }
 
 func (t *Tracker) describe(s *state, e *entry) Problem {
-	return Problem{Code: s.Code, Summary: s.Summary, Subject: oneLine(e.subject), Error: oneLine(e.err), Advice: s.Advice,
+	return Problem{Code: s.Code, Summary: s.Summary, Subject: oneLine(e.subject), Error: oneLine(e.err), Advice: cmp.Or(e.advice, s.Advice),
 		Since: e.since, Last: e.last, Count: e.count, Persistent: s.persists(e), NeedsAction: s.NeedsAction, CausedBy: t.cause(s)}
 }
 
@@ -211,17 +214,22 @@ func oneLine(text string) string {
 	return strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, "?"), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
 }
 
-// List returns all problems, also those that are not persistent yet. Each precedes those that it causes. The result is never nil.
+// List returns all problems, also those that are not persistent yet. Each precedes those that it causes. The kinds that need action come
+// first, because an outage also causes others, such as a failed join. The result is never nil.
 func (t *Tracker) List() []Problem {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	all := []Problem{}
+	urgent, others := []Problem{}, []Problem{}
 	for _, s := range t.kinds {
 		for _, e := range s.entries {
-			all = append(all, t.describe(s, e))
+			if s.NeedsAction {
+				urgent = append(urgent, t.describe(s, e))
+			} else {
+				others = append(others, t.describe(s, e))
+			}
 		}
 	}
-	return all
+	return append(urgent, others...)
 }
 
 // LastError returns the error of a kind's oldest problem, or "" if it has none. Unlike List, it keeps line breaks and runs of spaces.
