@@ -29,7 +29,8 @@ func isRefusal(err error) bool {
 		return errors.Is(err, errGatewayCertificate) || errors.Is(err, errGatewayProtocol)
 	}
 	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
-	return unverified || errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errGossip) || errors.Is(err, errConsul)
+	gossip := errors.Is(err, errGossip) || errors.Is(err, errPlainGossip)
+	return unverified || gossip || errors.Is(err, errPlaintext) || errors.Is(err, errNotServer) || errors.Is(err, errConsul)
 }
 
 // refuse reports a refused connection.

@@ -22,6 +22,7 @@ func TestRefusalsAreReported(t *testing.T) {
 		"TCP probe with TLS": {requireTLS: true},
 		"HTTP":               {"GET / HTTP/1.1\r\n", false, problem.RPCHandshakeFailed, "HTTP"},
 		"unexpected TLS":     {"\x04\x16", false, problem.RPCHandshakeFailed, "requests TLS"},
+		"join":               {"\x06\x83", false, problem.RPCRefused, "gossip port"},
 		"plaintext":          {"\x02\x00", true, problem.RPCRefused, "verify_incoming"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -33,6 +34,7 @@ func TestRefusalsAreReported(t *testing.T) {
 			problems := problem.NewTracker(log, problem.Kinds())
 			defer problems.Stop()
 			mux := rpc.NewMux(l, "us", log, rpc.Limits{Problems: problems, Security: rpc.Security{Required: func() bool { return c.requireTLS }}})
+			mux.Protocol(rpc.ProtocolGossip)
 			mux.Serve()
 			defer mux.Close()
 			conn := dial(t, l.Addr().String())

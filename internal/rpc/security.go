@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"lictor/internal/foundation/problem"
 	"lictor/internal/foundation/sys/socket"
 )
 
@@ -50,6 +51,10 @@ var (
 	errPlaintext = errors.New("connection is not encrypted, and tls.internal_rpc.verify_incoming is set")
 	errNotServer = errors.New("Raft connections require a server certificate")
 	errGossip    = errors.New("gossip on the RPC port requires TLS with a server certificate")
+
+	// A join without a gossip key starts with the same byte as ProtocolGossip.
+	errPlainGossip = problem.WithAdvice(errors.New("the peer sent gossip to the RPC port, instead of the gossip port"),
+		"Correct the port in that agent's retry_join or retry_join_wan, or omit it. The gossip port is 8301 by default, and 8302 between datacenters.")
 )
 
 // An acceptedConn is a connection with the contents of its preamble.
@@ -106,7 +111,10 @@ func (m *Mux) negotiate(ctx context.Context, pending *cancelingConn) (*acceptedC
 		return nil, fmt.Errorf("%w: %w", errNotServer, serverErr)
 	}
 	if a.protocol == ProtocolGossip {
-		if state == nil || s.Gossip == nil {
+		if state == nil {
+			return nil, errPlainGossip
+		}
+		if s.Gossip == nil {
 			return nil, errGossip
 		}
 		if err := s.Gossip(state); err != nil {
