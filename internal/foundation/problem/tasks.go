@@ -18,6 +18,7 @@ const (
 	ProxyWaiting           Code = "proxy_waiting"
 	ProxyConfigInvalid     Code = "proxy_config_invalid"
 	WatchFailed            Code = "watch_failed"
+	WatchHandlerFailed     Code = "watch_handler_failed"
 	DNSTokenMissing        Code = "dns_token_missing"
 	RecursorFailed         Code = "recursor_failed"
 	IdentityProviderFailed Code = "identity_provider_failed"
@@ -75,6 +76,11 @@ func taskKinds() []Kind {
 			Summary: "a watch cannot run its query or take its lock",
 			Advice: `After "ACL not found", give the watch a new token and reload. After "Permission denied", grant the permission that the error names. ` +
 				"Otherwise correct the watch's datacenter or filter, and reload."},
+		// A handler runs again only at the next change, which may never come.
+		{Code: WatchHandlerFailed, Expires: Never, Quiet: true,
+			Summary: "the last run of a watch's handler failed",
+			Advice: "Read the handler's output in the agent's log. In args, the program and each of its arguments are separate strings. " +
+				"This problem ends when the handler succeeds, or a reload changes the watch."},
 		{Code: DNSTokenMissing, Repeat: 10 * time.Minute,
 			Summary: "DNS has no valid ACL token",
 			Advice:  "Run lictor check-security, which says how to set one on this agent."},

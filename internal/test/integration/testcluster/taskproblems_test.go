@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,5 +34,15 @@ func TestReplicationProblemsLastAsLongAsAPartition(t *testing.T) {
 		secondary.Eventually("the removed rule has no problem", func() bool { return !listed(problem.KVReplicationFailed) })
 		f.Net.HealAll()
 		secondary.Eventually("replication has recovered", func() bool { return !listed(problem.ReplicationFailed) })
+	})
+}
+
+func TestFailedWatchHandlerStaysListed(t *testing.T) {
+	t.Parallel()
+	Run(t, 1, 0, `watches = [{ type = "nodes", args = ["/no/such handler"] }]`, func(c *Cluster) {
+		c.Sleep(20 * time.Minute)
+		if text := c.Leader().Problems.LastError(problem.WatchHandlerFailed); !strings.Contains(text, "/no/such handler") {
+			c.Errorf("the problem has the error %q", text)
+		}
 	})
 }
