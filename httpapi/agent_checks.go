@@ -29,10 +29,11 @@ func (h agentCheckHandler) list(w http.ResponseWriter, r *http.Request) (any, er
 	}
 	return compute(h.Server, r, func(work *fairqueue.Work) (any, error) {
 		checks := map[string]*catalog.Check{}
-		for id, check := range all.ChecksByID() {
+		registered, hidden := all.ChecksByID(), 0
+		for id, check := range registered {
 			work.Count(fairqueue.RowCost)
 			if registry.RequireCheckAccess(az, check.Node, check.ServiceName, acl.Read) != nil {
-				markFiltered(w, r)
+				hidden++
 				continue
 			}
 			keep, err := filter.KeepFor(work, check)
@@ -42,6 +43,9 @@ func (h agentCheckHandler) list(w http.ResponseWriter, r *http.Request) (any, er
 			if keep {
 				checks[id] = check
 			}
+		}
+		if hidden > 0 || all.Filtered {
+			h.filteredByACLs(w, r, hidden == len(registered))
 		}
 		return checks, nil
 	})

@@ -26,7 +26,7 @@ func (s *Server) registryRequest(r *http.Request) registry.Request {
 func (s *Server) registrations(w http.ResponseWriter, r *http.Request, selection registry.Selection) (registry.Listing, error) {
 	all, err := s.Registry.List(r.Context(), s.registryRequest(r), selection)
 	if all.Filtered {
-		markFiltered(w, r)
+		s.filteredByACLs(w, r, false) // the caller knows whether anything is left
 	}
 	return all, err
 }
@@ -50,10 +50,11 @@ func (h agentServiceHandler) list(w http.ResponseWriter, r *http.Request) (any, 
 	}
 	return compute(h.Server, r, func(work *fairqueue.Work) (any, error) {
 		services := map[string]*AgentService{}
+		hidden := 0
 		for id, instance := range all.Services {
 			work.Count(fairqueue.RowCost)
 			if !az.Allow(acl.Service, instance.Service, acl.Read) {
-				markFiltered(w, r)
+				hidden++
 				continue
 			}
 			service := toAgentService(instance, h.Datacenter)
@@ -64,6 +65,9 @@ func (h agentServiceHandler) list(w http.ResponseWriter, r *http.Request) (any, 
 			if keep {
 				services[id] = service
 			}
+		}
+		if hidden > 0 || all.Filtered {
+			h.filteredByACLs(w, r, hidden == len(all.Services))
 		}
 		return services, nil
 	})

@@ -82,7 +82,7 @@ func (h eventHandler) list(w http.ResponseWriter, r *http.Request) (any, error) 
 		if index != opts.MinIndex || !waitForChange(r.Context(), az, changed, deadline) {
 			w.Header()["X-Consul-Index"] = []string{strconv.FormatUint(index, 10)}
 			if filtered {
-				markFiltered(w, r)
+				h.filteredByACLs(w, r, len(visible) == 0)
 			}
 			return append([]*userevent.Event{}, visible...), nil
 		}

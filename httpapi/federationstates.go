@@ -64,9 +64,7 @@ func (h federationHandler) gateways(w http.ResponseWriter, r *http.Request) (any
 	if err != nil {
 		return nil, err
 	}
-	if result.Result.Filtered() {
-		markFiltered(w, r)
-	}
+	h.checkFiltered(w, r, result.Result)
 	gateways := map[string][]*catalog.Entry{}
 	for _, s := range result.Value().Rows {
 		gateways[s.Datacenter] = s.MeshGateways

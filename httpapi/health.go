@@ -83,7 +83,7 @@ func (h healthHandler) serviceHealth(w http.ResponseWriter, r *http.Request, end
 		return nil, err
 	}
 	markCacheable(w, r)
-	writeCatalogMeta(w.Header(), result, q.opts)
+	writeCatalogMeta(h.Server, w, r, result, q.opts)
 	if q.stream {
 		w.Header()["X-Consul-Query-Backend"] = backendStreaming
 	}

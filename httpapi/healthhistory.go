@@ -31,7 +31,7 @@ func (h healthHandler) history(w http.ResponseWriter, r *http.Request) (any, err
 	if err != nil {
 		return nil, err
 	}
-	writeCatalogMeta(w.Header(), result, opts)
+	writeCatalogMeta(h.Server, w, r, result, opts)
 	page := result.Value().Since(since)
 	if page.Next != 0 {
 		w.Header().Set("X-Lictor-Next-Cursor", strconv.FormatUint(page.Next, 10))

@@ -106,8 +106,8 @@ func (h intentionHandler) list(w http.ResponseWriter, r *http.Request) (any, err
 		writeMeta(w.Header(), 0, state.ReadMeta{})
 		return nil, err
 	}
-	if result.Value().Filtered {
-		markFiltered(w, r)
+	if list := result.Value(); list.Filtered {
+		h.filteredByACLs(w, r, list.Text == "[]" && !hasFilter(r))
 	}
 	return writeResult(h.Server, w, r, result)
 }

@@ -27,7 +27,7 @@ func (h kvHandler) search(w http.ResponseWriter, r *http.Request) (any, error) {
 		return nil, err
 	}
 	if result.Filtered {
-		markFiltered(w, r)
+		h.filteredByACLs(w, r, false) // it is unknown whether a hidden key matches
 	}
 	if result.Matches == nil {
 		result.Matches = []kv.Match{}
@@ -43,7 +43,7 @@ func (h kvHandler) details(w http.ResponseWriter, r *http.Request) (any, error) 
 		return nil, err
 	}
 	if result.Value().Filtered {
-		markFiltered(w, r)
+		h.filteredByACLs(w, r, len(result.Value().Rows) == 0)
 	}
 	return writeResult(h.Server, w, r, result)
 }

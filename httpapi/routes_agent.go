@@ -168,10 +168,13 @@ func agentRoutes(s *Server) []route {
 		})),
 		on("/v1/agent/problems", bind(get, h.problems, spec.Operation{
 			Summary:    "List what keeps failing on this agent, with the last error, root cause first.",
-			Permission: "`agent:read`.",
-			Params:     []spec.Param{spec.Flag("log", "Instead list the log's distinct warnings and errors of the last 15 minutes, up to 64, oldest first.")},
-			Response:   []problem.Problem{},
-			Variants:   []spec.Variant{{Status: 200, When: "With `log`", Body: []logging.Warning{}}},
+			Permission: "`agent:read`. With `tokens`, also `service:read`.",
+			Params: []spec.Param{
+				spec.Flag("log", "Instead list the log's distinct warnings and errors of the last 15 minutes, up to 64, oldest first."),
+				spec.String("tokens", "Instead list the registrations of this service and its sidecars whose ACL token can no longer sync them."),
+			},
+			Response: []problem.Problem{},
+			Variants: []spec.Variant{{Status: 200, When: "With `log`", Body: []logging.Warning{}}, {Status: 200, When: "With `tokens`", Body: []TokenFault{}}},
 		})),
 		on("/v1/agent/at-rest", bind(get, h.atRest, spec.Operation{
 			Summary:    "Report which keys encrypt this agent's stored data.",

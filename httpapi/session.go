@@ -163,8 +163,6 @@ func (h sessionHandler) writeSessions(w http.ResponseWriter, r *http.Request, re
 	if err != nil {
 		return nil, err
 	}
-	if result.Value().Filtered {
-		markFiltered(w, r)
-	}
+	h.checkFiltered(w, r, result.Result)
 	return writeResult(h.Server, w, r, result)
 }

@@ -47,7 +47,7 @@ func (h watchHandler) stream(w http.ResponseWriter, r *http.Request) (any, error
 	}
 	defer stream.Close()
 	if stream.Filtered() {
-		markFiltered(w, r)
+		h.filteredByACLs(w, r, stream.Emptied() && !hasFilter(r))
 	}
 	err = stream.Serve(w)
 	if r.Context().Err() == nil { // a client that disconnects is no failure in the audit log

@@ -65,6 +65,9 @@ type Page struct {
 // FilteredByACLs reports whether ACLs hid any events.
 func (p Page) FilteredByACLs() bool { return p.Filtered }
 
+// Empty reports whether this is the last page, and has no events.
+func (p Page) Empty() bool { return len(p.Events) == 0 && p.Next == 0 }
+
 // Since returns the page without the events before a time. That time is no part of Request, so that requests for "the last hour"
 // share one result.
 func (p Page) Since(since time.Time) Page {

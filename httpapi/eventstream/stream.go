@@ -59,6 +59,16 @@ func (s *Stream) Filtered() bool {
 	return false
 }
 
+// Emptied reports whether ACLs currently hide all rows of a selector.
+func (s *Stream) Emptied() bool {
+	for _, v := range s.feed.latest() {
+		if v.Filtered && v.Rows.Len() == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // Serve writes the response until the stream ends, and returns the reason.
 func (s *Stream) Serve(w http.ResponseWriter) error {
 	s.out = newWriter(s.feed.ctx, w)

@@ -52,3 +52,6 @@ func (l *Listing[T]) UnmarshalMsg(b []byte) ([]byte, error) {
 
 // FilteredByACLs reports whether ACLs removed any rows.
 func (l Listing[T]) FilteredByACLs() bool { return l.Filtered }
+
+// Empty reports whether there are no rows.
+func (l Listing[T]) Empty() bool { return len(l.Rows) == 0 }

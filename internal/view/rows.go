@@ -90,6 +90,19 @@ func (r *Result) Filtered() bool {
 	return ok && reflect.Indirect(reflect.ValueOf(value)).IsValid() && value.FilteredByACLs()
 }
 
+// Emptied reports whether ACLs hid a part of the result, and nothing is left. Unless the query is a list, the type of its result needs
+// a method Empty.
+func (r *Result) Emptied() bool {
+	if !r.Filtered() {
+		return false
+	}
+	if r.query.list != nil {
+		return r.Len() == 0
+	}
+	value, ok := r.value.(interface{ Empty() bool })
+	return ok && value.Empty()
+}
+
 // fullValue returns the result as the query's Go type. For a list, the first call costs one step per row.
 func (r *Result) fullValue() any {
 	if r.list != nil {

@@ -1,7 +1,10 @@
 package problem
 
-// The problems of the HTTPS and gRPC listeners. Whoever reaches a port can cause a refusal, so none needs action.
+import "time"
+
+// The problems of the HTTP and gRPC listeners. Whoever reaches a port can cause a refusal, so none needs action.
 const (
+	ReadHiddenByACLs        Code = "read_hidden_by_acls"
 	HTTPSRefused            Code = "https_refused"
 	GRPCListenFailed        Code = "grpc_listen_failed"
 	GRPCRefused             Code = "grpc_refused"
@@ -14,6 +17,12 @@ const (
 
 func listenerKinds() []Kind {
 	return []Kind{
+		// It outlasts the longest default wait of a blocking query, so that a watch keeps it listed.
+		{Code: ReadHiddenByACLs, Expires: 11 * time.Minute, Repeat: 10 * time.Minute,
+			Summary: "ACLs hid everything that a read matched",
+			Advice: "The client got an empty result and no error. If it should see the data, give it a token that may read it. " +
+				"A key prefix needs a key_prefix rule, and a service's instances need both service:read and node:read. " +
+				"A watch in the agent's configuration takes its own token. This problem ends 11 minutes after the last such read."},
 		{Code: HTTPSRefused, Causes: []Code{CertificateInvalid}, Quiet: true,
 			Summary: "a client's TLS handshake on the HTTPS port failed",
 			Advice: "The client must use https://, trust this agent's CA, dial a name in its certificate, and support tls_min_version. " +
