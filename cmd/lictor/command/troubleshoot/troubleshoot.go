@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"lictor/cmd/lictor/cli"
@@ -16,19 +17,20 @@ import (
 	"lictor/internal/foundation/shorten"
 )
 
-// diagnosis is one troubleshooting run. It queries the agent and prints findings as it goes.
+// diagnosis is one troubleshooting run. It queries the agent and prints findings as it goes. All other steps follow at the end, so that
+// the first line names a cause.
 type diagnosis struct {
 	console    *cli.Console
 	client     *apiclient.Client
 	datacenter string // "" for the local datacenter
 	found      int
-	asJSON     bool // steps are only collected, for printJSON
-	steps      []step
+	asJSON     bool
+	steps      []step   // those that flush prints
+	hints      []string // for a person at a terminal, printed last
 
 	problems        []problem.Problem // of the agent; nil until they were read
-	notes           []problem.Problem // those that were printed
+	cited           []problem.Problem // those that a finding includes
 	explained       []problem.Code    // kinds that findings explain, and that get no note
-	deferred        []string          // errors that findings may include, and that otherwise get a note at the end
 	findings        []string
 	addressReported bool
 	agent           apiclient.Self // zero until it was read
@@ -43,10 +45,14 @@ type step struct {
 }
 
 func (d *diagnosis) add(s step) {
-	if d.asJSON {
-		d.steps = append(d.steps, s)
+	if s.Status == "found" && !d.asJSON {
+		d.print(s)
 		return
 	}
+	d.steps = append(d.steps, s)
+}
+
+func (d *diagnosis) print(s step) {
 	label := s.Status
 	if label == "found" {
 		label = "FOUND"
@@ -57,12 +63,24 @@ func (d *diagnosis) add(s step) {
 	}
 }
 
-// printJSON ends the output of -format=json, also after an error.
-func (d *diagnosis) printJSON() error {
-	if !d.asJSON {
-		return nil
+// flush ends the output, also after an error.
+func (d *diagnosis) flush() error {
+	order := []string{"found", "note", "ok", "log"}
+	steps, hints := d.steps, d.hints
+	d.steps, d.hints = nil, nil
+	slices.SortStableFunc(steps, func(a, b step) int { return slices.Index(order, a.Status) - slices.Index(order, b.Status) })
+	var err error
+	if d.asJSON {
+		err = d.console.JSON(cli.NonNil(steps))
+	} else {
+		for _, s := range steps {
+			d.print(s)
+		}
 	}
-	return d.console.JSON(cli.NonNil(d.steps))
+	for _, hint := range hints {
+		d.console.Hint(hint)
+	}
+	return err
 }
 
 // ok prints a successful step.
@@ -117,8 +135,7 @@ func (d *diagnosis) self(ctx context.Context) (apiclient.Self, error) {
 	if d.datacenter == self.Config.Datacenter {
 		d.datacenter = ""
 	}
-	d.deferred = []string{self.Stats.Agent.AddressError, self.Stats.Agent.SyncError}
-	d.noteProblems(ctx, d.deferred...)
+	d.readProblems(ctx)
 	if text := self.Stats.Agent.AddressError; text != "" && !d.addressReported {
 		d.addressReported = true
 		d.report(finding{text, "Other agents cannot reach this agent. If bind_addr or advertise_addr is set to that address, change it before the restart."})
@@ -148,16 +165,16 @@ func (d *diagnosis) checks(ctx context.Context) (map[string]apiclient.Check, err
 
 // catalogFailed reports a failed catalog query.
 func (d *diagnosis) catalogFailed(ctx context.Context, err error) {
-	d.noteProblems(ctx, append(d.deferred, d.findings...)...)
+	d.readProblems(ctx)
 	command := "lictor troubleshoot leader"
 	if d.datacenter != "" {
 		command += " -datacenter=" + cli.ShellWord(d.datacenter)
 	}
-	fix := "Check for a leader: " + command
+	f := finding{fmt.Sprintf("the catalog query failed: %s", err), "Check for a leader: " + command}
 	if p, ok := d.problem(problem.JoinFailed, problem.RPCFailed); ok && d.datacenter == "" && failedToReachServers(err) {
-		fix = d.cause(p)
+		f = d.causedBy("the catalog query failed", p)
 	}
-	d.report(finding{fmt.Sprintf("the catalog query failed: %s", err), fix})
+	d.report(f)
 }
 
 // diagnose builds a troubleshoot command. The name describes its single argument, or is empty if it takes none.
@@ -181,16 +198,19 @@ func diagnose(name string, run func(d *diagnosis, ctx context.Context, subject s
 				return err
 			}
 			d := &diagnosis{console: c, client: cl, datacenter: cn.Datacenter, asJSON: report.IsJSON()}
-			if err := run(d, ctx, subject); err != nil {
-				return cmp.Or(d.printJSON(), err)
-			}
-			if d.problems != nil { // the command's own requests may have revealed more
-				d.noteProblems(ctx, d.findings...)
-				d.printLog(ctx)
-			}
-			return cmp.Or(d.printJSON(), d.result())
+			return d.finish(ctx, run(d, ctx, subject))
 		}
 	}
+}
+
+// finish adds the agent's problems and log lines, prints the remaining steps, and returns the command's result. err is that of the run.
+func (d *diagnosis) finish(ctx context.Context, err error) error {
+	if d.problems != nil && err == nil {
+		d.readProblems(ctx) // the command's own requests may have revealed more
+		d.printLog(ctx)
+	}
+	d.noteProblems()
+	return cmp.Or(d.flush(), err, d.result())
 }
 
 // firstLine returns the first non-blank line of a check's output, truncated and quoted.

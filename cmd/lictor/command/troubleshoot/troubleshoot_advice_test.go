@@ -22,7 +22,7 @@ func expectTexts(t *testing.T, name, out string, texts ...string) {
 }
 
 // fixedAgent returns a diagnosis of an agent with these responses by path, which may end in ?wan. Other requests fail with status.
-func fixedAgent(t *testing.T, status int, responses map[string]string) (*diagnosis, *strings.Builder) {
+func fixedAgent(t *testing.T, status int, responses map[string]string) (*diagnosis, output) {
 	t.Helper()
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		key := r.URL.Path
@@ -39,8 +39,23 @@ func fixedAgent(t *testing.T, status int, responses map[string]string) (*diagnos
 	if err != nil {
 		t.Fatal(err)
 	}
-	out := new(strings.Builder)
-	return &diagnosis{console: &cli.Console{Out: out, Err: out}, client: cl}, out
+	text := new(strings.Builder)
+	d := &diagnosis{console: &cli.Console{Out: text, Err: text}, client: cl}
+	return d, output{d, text}
+}
+
+const probePath = "/v1/catalog/node/" + probeNode
+
+// An output is the text of a diagnosis.
+type output struct {
+	d    *diagnosis
+	text *strings.Builder
+}
+
+// String includes the steps that wait for the end of the run.
+func (o output) String() string {
+	_ = o.d.flush() // only JSON can fail
+	return o.text.String()
 }
 
 func TestUnreachableDatacenterHasItsAddresses(t *testing.T) {
@@ -63,7 +78,7 @@ func TestUnreachableDatacenterHasItsAddresses(t *testing.T) {
 	} {
 		responses := map[string]string{"/v1/agent/self": self, "/v1/agent/members?wan": "[" + c.members + "]"}
 		if c.datacenter == "" {
-			responses["/v1/status/leader"], responses["/v1/catalog/node/n1"] = `"10.0.0.1:8300"`, "null"
+			responses["/v1/status/leader"], responses[probePath] = `"10.0.0.1:8300"`, "null"
 			responses["/v1/operator/autopilot/health"] = `{"Healthy": true, "FailureTolerance": 1}`
 		}
 		d, out := fixedAgent(t, http.StatusInternalServerError, responses)

@@ -110,7 +110,7 @@ func adviceByOutput() [][2]string {
 		{"deadline exceeded", "The check timed out. If the service is expected to be this slow, raise the check's timeout."},
 		{"Client.Timeout", "The check timed out. If the service is expected to be this slow, raise the check's timeout."},
 		{"executable file not found", "The check's executable is not in the agent's PATH. Use an absolute path."},
-		{"no such file", "The check's executable does not exist on that node."},
+		{"no such file", "The check's executable, or the interpreter in its #! line, does not exist on that node. Windows line endings break that line."},
 		{"permission denied", "The agent's user has no permission to run the check's executable."},
 		{"certificate", "TLS certificate verification failed. Set tls_server_name or tls_skip_verify in the check, or enable_agent_tls_for_checks."},
 		{"HTTP GET", "The service returned an unhealthy HTTP status: 2xx is passing, 429 is warning, anything else is critical."},

@@ -66,7 +66,7 @@ func (d *diagnosis) explainResolver(ctx context.Context, q dnsQuery) {
 		return
 	}
 	if hint := resolverHint(ctx, d.console.LookupHost, q); hint != "" {
-		d.console.Hint(hint)
+		d.hints = append(d.hints, hint)
 	}
 }
 

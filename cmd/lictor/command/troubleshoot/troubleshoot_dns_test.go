@@ -68,7 +68,7 @@ func TestTaggedAddressIsNoted(t *testing.T) {
 		var out strings.Builder
 		d := &diagnosis{console: &cli.Console{Out: &out, Err: &out}}
 		d.noteTaggedAddresses([]apiclient.ServiceEntry{i}, []string{"10.0.0.1", "fd00::1"})
-		if got := out.String(); !strings.Contains(got, want) || (got == "") != (want == "") || d.result() != nil {
+		if got := (output{d, &out}).String(); !strings.Contains(got, want) || (got == "") != (want == "") || d.result() != nil {
 			t.Errorf("%s: want %q, got %q", instance, want, got)
 		}
 	}

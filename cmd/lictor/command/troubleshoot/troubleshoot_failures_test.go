@@ -43,7 +43,8 @@ func runDiagnosis(t *testing.T, run func(*diagnosis, context.Context, string) er
 	if err := run(d, t.Context(), "shop"); err != nil {
 		t.Errorf("got error %v and:\n%s", err, &out)
 	}
-	return out.String(), d.result() != nil
+	failed := d.finish(t.Context(), nil) != nil
+	return out.String(), failed
 }
 
 func TestLeaderIsProbed(t *testing.T) {
@@ -52,7 +53,7 @@ func TestLeaderIsProbed(t *testing.T) {
 	if strings.Contains(got, "is the leader") || !strings.Contains(got, "FOUND  no leader: the last known leader at 10.0.0.1:8300") {
 		t.Errorf("with a dead leader:\n%s", got)
 	}
-	responses["/v1/catalog/node/n1"] = "null"
+	responses[probePath] = "null"
 	got = diagnoseAgent(t, (*diagnosis).leader, responses)
 	if !strings.Contains(got, "is the leader") || !strings.Contains(got, "FOUND  cannot read the health of the servers") {
 		t.Errorf("with a leader that fails after the probe:\n%s", got)
@@ -109,7 +110,7 @@ func TestLostAddressIsReportedOnce(t *testing.T) {
 
 func TestDegradedServersAreNamed(t *testing.T) {
 	got := diagnoseAgent(t, (*diagnosis).leader, map[string]string{
-		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, probePath: "null",
 		"/v1/operator/autopilot/health": `{"Healthy": true, "FailureTolerance": 1}`,
 		"/v1/operator/autopilot/state": `{"Servers": {
 			"1": {"Name": "s1", "Address": "10.0.0.1:8300", "NodeStatus": "alive"},
@@ -126,7 +127,7 @@ func TestDegradedServersAreNamed(t *testing.T) {
 
 func TestSilentServerHasNoLastContact(t *testing.T) {
 	got := diagnoseAgent(t, (*diagnosis).leader, map[string]string{
-		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, probePath: "null",
 		"/v1/operator/autopilot/health": `{"Servers": [{"Name": "s2", "SerfStatus": "alive", "LastContact": "0s"},
 			{"Name": "s3", "SerfStatus": "alive", "LastContact": "35s", "LastIndex": 42}]}`,
 	})
@@ -137,7 +138,7 @@ func TestSilentServerHasNoLastContact(t *testing.T) {
 
 func TestServersThatCannotSignAreNamed(t *testing.T) {
 	got, failed := runDiagnosis(t, (*diagnosis).leader, map[string]string{
-		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, probePath: "null",
 		"/v1/operator/autopilot/health": `{"Healthy": true, "FailureTolerance": 1}`,
 		"/v1/operator/autopilot/state":  `{"SigningErrors": {"s2": "Vault is sealed"}}`,
 	})
@@ -149,7 +150,7 @@ func TestServersThatCannotSignAreNamed(t *testing.T) {
 // Gossip forgets a failed server after 72 hours, but Raft does not.
 func TestUnhealthyServerWithoutNameHasItsRaftID(t *testing.T) {
 	got := diagnoseAgent(t, (*diagnosis).leader, map[string]string{
-		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, probePath: "null",
 		"/v1/operator/autopilot/health": `{"Servers": [{"ID": "1234", "Address": "10.0.0.3:8300"}]}`,
 	})
 	for _, want := range []string{"server 1234 at 10.0.0.3:8300", "remove-peer -id=1234", "lictor cluster remove NAME", "lictor cluster status"} {
@@ -162,7 +163,7 @@ func TestUnhealthyServerWithoutNameHasItsRaftID(t *testing.T) {
 func TestDisagreementOnACLsSaysThatDataIsOpen(t *testing.T) {
 	for setting, want := range map[string]bool{"acl.enabled": true, "acl.default_policy": true, "domain": false} {
 		got, failed := runDiagnosis(t, (*diagnosis).leader, map[string]string{
-			"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+			"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, probePath: "null",
 			"/v1/operator/autopilot/health": `{"Healthy": true, "FailureTolerance": 1}`,
 			"/v1/operator/autopilot/state":  `{"DifferingSettings": [{"Setting": "` + setting + `", "Values": {"s1": "a", "s2": "b"}}]}`,
 		})

@@ -32,7 +32,7 @@ func NewFederation(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 // federation names the step at which a server's federation through mesh gateways fails.
 func (d *diagnosis) federation(ctx context.Context, _ string) error {
 	if d.datacenter == "" { // gatewayStatus refuses any other
-		d.noteProblems(ctx)
+		d.readProblems(ctx)
 	}
 	s, err := d.gatewayStatus(ctx)
 	if err != nil || !d.gatewaysInEffect(s) {
@@ -42,7 +42,7 @@ func (d *diagnosis) federation(ctx context.Context, _ string) error {
 	if s, err = d.gatewayStatus(ctx); err != nil { // it now has the probes' attempts
 		return err
 	}
-	d.noteProblems(ctx)
+	d.readProblems(ctx)
 	for _, dc := range s.Datacenters {
 		if err := probes[dc.Datacenter]; err != nil {
 			d.unreachableDatacenter(s, dc, err)

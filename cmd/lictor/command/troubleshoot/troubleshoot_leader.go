@@ -42,7 +42,7 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 	}
 	leader, queryErr := d.queryLeader(ctx, "")
 	if leader != "" {
-		if d.probeLeader(ctx, self, leader) {
+		if d.probeLeader(ctx, leader) {
 			d.autopilot(ctx)
 			d.autopilotState(ctx)
 			return nil
@@ -54,7 +54,7 @@ func (d *diagnosis) leader(ctx context.Context, _ string) error {
 			self = now
 		}
 	}
-	d.noteProblems(ctx, append(d.deferred, d.findings...)...)
+	d.readProblems(ctx)
 	members, err := d.client.Members(ctx)
 	if err != nil {
 		d.report(finding{fmt.Sprintf("no leader, and the members cannot be listed: %s", err), "Query a server: lictor troubleshoot leader -http-addr=ADDRESS"})
@@ -96,7 +96,8 @@ func (d *diagnosis) cannotQuery(err error) {
 	const elsewhere = "\nThe cluster may have a leader. To check, run lictor troubleshoot leader on a server."
 	const text = "this agent cannot reach the servers of its datacenter"
 	if p, ok := d.problem(problem.JoinFailed, problem.RPCFailed); ok {
-		d.report(finding{text, d.cause(p) + elsewhere})
+		f := d.causedBy(text, p)
+		d.report(finding{f.problem, f.fix + elsewhere})
 	} else {
 		d.report(finding{fmt.Sprintf("%s: %s", text, err), "Check this host's connection to their RPC port (default 8300), and its TLS settings." + elsewhere})
 	}
@@ -105,13 +106,16 @@ func (d *diagnosis) cannotQuery(err error) {
 // leaderProbeTimeout is longer than the default rpc_hold_timeout, so that the agent can say why the probe failed.
 const leaderProbeTimeout = 15 * time.Second
 
+// probeNode is the node that probeLeader reads. It does not exist, so ACLs hide nothing and the agent reports no hidden read.
+const probeNode = "lictor-troubleshoot-probe"
+
 // probeLeader verifies the last known leader with a consistent read, which needs a leader and a quorum. It prints the
 // outcome and reports whether the read succeeded.
-func (d *diagnosis) probeLeader(ctx context.Context, self apiclient.Self, leader string) bool {
+func (d *diagnosis) probeLeader(ctx context.Context, leader string) bool {
 	probeCtx, cancel := context.WithTimeout(ctx, leaderProbeTimeout)
 	defer cancel()
-	var node json.RawMessage // ACLs filter this result rather than deny it
-	err := d.client.Get(probeCtx, "/v1/catalog/node/"+self.Config.NodeName, url.Values{"consistent": {""}}, &node)
+	var node json.RawMessage // this read needs no permission
+	err := d.client.Get(probeCtx, "/v1/catalog/node/"+probeNode, url.Values{"consistent": {""}}, &node)
 	var status *apiclient.Status
 	switch {
 	case err == nil:
@@ -130,7 +134,7 @@ func (d *diagnosis) probeLeader(ctx context.Context, self apiclient.Self, leader
 func (d *diagnosis) remoteLeader(ctx context.Context, self apiclient.Self) {
 	leader, err := d.client.Leader(ctx, nil)
 	if err != nil {
-		d.noteProblems(ctx, d.findings...)
+		d.readProblems(ctx)
 	}
 	if err != nil && !self.DebugConfig.ServerMode {
 		if _, err := d.queryLeader(ctx, self.Config.Datacenter); failedToReachServers(err) {
@@ -143,7 +147,7 @@ func (d *diagnosis) remoteLeader(ctx context.Context, self apiclient.Self) {
 		d.report(finding{fmt.Sprintf("datacenter %s is unreachable: %s", d.datacenter, err), d.datacenterAdvice(ctx)})
 	case leader == "":
 		d.report(finding{fmt.Sprintf("datacenter %s has no leader", d.datacenter), "Query one of its servers: lictor troubleshoot leader -http-addr=ADDRESS"})
-	case d.probeLeader(ctx, self, leader):
+	case d.probeLeader(ctx, leader):
 		d.autopilot(ctx)
 		d.autopilotState(ctx)
 	}
@@ -175,16 +179,12 @@ func (d *diagnosis) noServers(self apiclient.Self, servers []apiclient.Member) b
 	}
 	// Only a server knows whether the cluster has bootstrapped. A client agent assumes so once enough servers have joined.
 	bootstrapped := strings.HasPrefix(self.Stats.VoterStatus(), "voters:") || !self.DebugConfig.ServerMode && len(servers) >= expect
-	joinFailure := "" // replaces the guesses
-	if p, ok := d.problem(problem.JoinFailed); ok {
-		joinFailure = d.cause(p)
-	}
 	switch {
 	case len(servers) == 0:
-		d.report(finding{"no leader: this agent has no known servers", cmp.Or(joinFailure,
-			"The agent has not joined a cluster. Set retry_join to the server addresses, or join now: lictor join ADDRESS\n"+
-				enrolledJoinAdvice+"\n"+
-				"The gossip port (default 8301) must be open between all agents for TCP and UDP.")})
+		d.reportUnjoined(finding{"no leader: this agent has no known servers",
+			"The agent has not joined a cluster. Set retry_join to the server addresses, or join now: lictor join ADDRESS\n" +
+				enrolledJoinAdvice + "\n" +
+				"The gossip port (default 8301) must be open between all agents for TCP and UDP."})
 	case alive == 0:
 		d.report(finding{fmt.Sprintf("no leader: none of the %d known servers is alive", len(servers)),
 			"Start the servers, or check this node's network connection to them: " + formatMembers(servers)})
@@ -195,14 +195,32 @@ func (d *diagnosis) noServers(self apiclient.Self, servers []apiclient.Member) b
 			advice += "\nAn existing cluster needs a quorum of its voters, which only a server knows: lictor troubleshoot leader -http-addr=ADDRESS"
 		}
 		d.report(finding{fmt.Sprintf("no leader: bootstrap_expect is %d, but only %d joined: %s", expect, alive, formatMembers(servers)), advice})
+	case !bootstrapped && isSoleVoter(self) && alive == 1:
+		d.report(finding{"no leader yet: this server is starting as the only voter of its cluster",
+			"It elects itself within seconds: run this command again. If this lasts, check its disk and the log lines below."})
 	case !bootstrapped && expect == 0 && self.DebugConfig.ServerMode && alive == 1:
-		d.report(finding{"no leader: this server has not joined a cluster and is not configured to bootstrap one", cmp.Or(joinFailure,
-			"For a new cluster, set bootstrap_expect to the number of servers. For an existing cluster, set retry_join to a server address.\n"+
-				enrolledJoinAdvice)})
+		d.reportUnjoined(finding{"no leader: this server has not joined a cluster and is not configured to bootstrap one",
+			"For a new cluster, set bootstrap_expect to the number of servers. For an existing cluster, set retry_join to a server address.\n" +
+				enrolledJoinAdvice})
 	default:
 		return false
 	}
 	return true
+}
+
+// isSoleVoter reports whether a server without a leader needs no other server: it bootstraps alone, or its status lists no voters
+// because it is the only one. Consul sends no such status, and neither does a server that has just become the leader.
+func isSoleVoter(self apiclient.Self) bool {
+	c := self.DebugConfig
+	return c.ServerMode && (c.Bootstrap || c.BootstrapExpect == 1 || (self.Stats.Consul.NoLeader != nil && self.Stats.VoterStatus() == ""))
+}
+
+// reportUnjoined reports an agent that is alone. The error of a failed join replaces the guesses in f.
+func (d *diagnosis) reportUnjoined(f finding) {
+	if p, ok := d.problem(problem.JoinFailed); ok {
+		f = d.causedBy(f.problem, p)
+	}
+	d.report(f)
 }
 
 // noQuorum reports unreachable voters.
@@ -212,7 +230,8 @@ func (d *diagnosis) noQuorum(self apiclient.Self, servers []apiclient.Member) {
 			"If they are permanently lost, stop the remaining servers and see lictor operator raft recover -help"
 		switch p, known := d.problem(problem.JoinFailed, problem.BootstrapFailed, problem.BootstrapWaiting); {
 		case strings.HasPrefix(text, "no voters yet") && known:
-			fix = d.cause(p)
+			d.report(d.causedBy("no leader: "+text, p))
+			return
 		case strings.HasPrefix(text, "no voters yet"): // there is nothing to recover
 			fix = "All servers need the same bootstrap_expect, and must reach each other's RPC port (default 8300)."
 		case self.Stats.Consul.QuorumRunning == "true":
@@ -235,8 +254,11 @@ func (d *diagnosis) noQuorum(self apiclient.Self, servers []apiclient.Member) {
 			"Elections do not depend on clock sync, but the servers must reach each other's RPC port (default 8300): " + formatMembers(servers)})
 		return
 	}
-	d.report(finding{fmt.Sprintf("no leader: %d of %d servers are not alive: %s", len(down), len(servers), formatMembers(down)),
-		"A quorum needs more than half of the servers. Start them or, if they are permanently lost, see lictor operator raft recover -help"})
+	fix := "A quorum needs more than half of the servers. Start them or, if they are permanently lost, see lictor operator raft recover -help"
+	if 2*len(down) < len(servers) {
+		fix = "The others are a majority, and should elect a leader within seconds. If they do not, query one: lictor troubleshoot leader -http-addr=ADDRESS"
+	}
+	d.report(finding{fmt.Sprintf("no leader: %d of %d servers are not alive: %s", len(down), len(servers), formatMembers(down)), fix})
 }
 
 func formatMembers(members []apiclient.Member) string {

@@ -12,14 +12,14 @@ import (
 func TestLogLinesThatNoProblemCovers(t *testing.T) {
 	const log = `[{"Level": "warn", "Text": "election", "Startup": true}, {"Level": "error", "Text": "upload", "Problem": "backup_failed"},
 		{"Level": "error", "Text": "ended", "Problem": "rpc_failed"}, {"Level": "error", "Text": "write: no bucket"},
-		{"Level": "warn", "Text": "handler failed", "Count": 3}]`
+		{"Level": "warn", "Text": "handler failed", "Count": 3}, {"Level": "error", "Text": "agent.server.raft: failed to heartbeat to: peer=a"}]`
 	for name, c := range map[string]struct {
 		response string
 		found    int
 		want     []string
 	}{
-		"no finding": {log, 0, []string{"log    ended [error, once, at ", "log    handler failed [warn, 3 times, last at ", "!election", "!upload", "!bucket"}},
-		"a finding":  {log, 1, []string{"election", "handler failed", "!upload"}},
+		"no finding": {log, 0, []string{"log    ended [error, once, at ", "log    handler failed [warn, 3 times, last at ", "!election", "!upload", "!bucket", "!heartbeat"}},
+		"a finding":  {log, 1, []string{"election", "handler failed", "!upload", "heartbeat"}},
 		"many":       {`[{"Text": "oldest"}` + strings.Repeat(`, {"Text": "later"}`, maxLogLines) + "]", 0, []string{"later", "!oldest"}},
 		"Consul":     {"", 1, []string{"!log"}},
 	} {

@@ -35,7 +35,7 @@ func (d *diagnosis) explainLoopback(ctx context.Context, name string, instances 
 		}
 	}
 	if len(names) > 0 {
-		d.console.Hint(fmt.Sprintf("These instances have a loopback address, which other hosts cannot reach: %s.\n"+
+		d.hints = append(d.hints, fmt.Sprintf("These instances have a loopback address, which other hosts cannot reach: %s.\n"+
 			"To serve other hosts, listen on the node's address and register it.", cli.QuoteNames(names)))
 	}
 }

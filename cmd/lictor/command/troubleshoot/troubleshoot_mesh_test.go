@@ -60,7 +60,7 @@ func diagnoseMesh(t *testing.T, responses map[string]string, only peerTarget) (o
 	var text strings.Builder
 	d := &diagnosis{console: &cli.Console{Out: &text, Err: &text}, client: client}
 	d.mesh(t.Context(), "web", "dc1", only)
-	if d.result() != nil {
+	if d.finish(t.Context(), nil) != nil {
 		t.Errorf("the exit code changed:\n%s", &text)
 	}
 	return text.String(), count.Load()

@@ -67,7 +67,7 @@ ok     the sidecars dial the mesh gateways of peer "east" at ["192.0.2.1:8443"]`
 		d := &diagnosis{console: console, client: client}
 		d.mesh(t.Context(), "web", "dc1", peerTarget{})
 		agent.Close()
-		got := out.String()
+		got := output{d, &out}.String()
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") || strings.Contains(got, works) != strings.Contains(c.want, works) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

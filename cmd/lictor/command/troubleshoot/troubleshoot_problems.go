@@ -12,37 +12,38 @@ import (
 
 const timeLayout = "2006-01-02 15:04:05 MST"
 
-// noteProblems reads what keeps failing on the agent, and prints the root causes that this run has not shown yet. It holds back
-// those whose error is among the expected ones, because a finding may follow.
-func (d *diagnosis) noteProblems(ctx context.Context, expected ...string) {
+// readProblems reads what keeps failing on the agent.
+func (d *diagnosis) readProblems(ctx context.Context) {
 	d.problems = []problem.Problem{}
-	if d.client.Get(ctx, "/v1/agent/problems", nil, &d.problems) != nil {
-		return // Consul lacks the endpoint, and the other requests report any other failure
-	}
+	_ = d.client.Get(ctx, "/v1/agent/problems", nil, &d.problems) // Consul lacks the endpoint, and the other requests report any other failure
+}
+
+// noteProblems adds a note for each root cause that no finding includes. Consecutive notes with the same advice share it.
+func (d *diagnosis) noteProblems() {
 	where := ""
 	if d.datacenter != "" {
 		where = "on this agent, not in " + d.datacenter + ": "
 	}
-	for _, p := range d.problems {
-		hasError := func(text string) bool { return strings.Contains(strings.Join(strings.Fields(text), " "), p.Error) }
-		if p.CausedBy != "" || d.noted(p) || slices.Contains(d.explained, p.Code) || slices.ContainsFunc(expected, hasError) {
-			continue
+	notes := slices.DeleteFunc(slices.Clone(d.problems), func(p problem.Problem) bool { return p.CausedBy != "" || d.isReported(p) })
+	for i, p := range notes {
+		if i+1 < len(notes) && notes[i+1].Advice == p.Advice && !d.asJSON {
+			p.Advice = ""
 		}
-		d.notes = append(d.notes, p)
 		d.advise(finding{where + describeProblem(p), p.Advice})
 	}
 }
 
-func (d *diagnosis) noted(p problem.Problem) bool {
-	return slices.ContainsFunc(d.notes, func(n problem.Problem) bool { return n.Code == p.Code && n.Subject == p.Subject })
+// isReported reports whether a finding explains or includes p.
+func (d *diagnosis) isReported(p problem.Problem) bool {
+	isSame := func(other problem.Problem) bool { return other.Code == p.Code && other.Subject == p.Subject }
+	hasError := func(text string) bool { return strings.Contains(strings.Join(strings.Fields(text), " "), p.Error) }
+	return slices.Contains(d.explained, p.Code) || slices.ContainsFunc(d.cited, isSame) || slices.ContainsFunc(d.findings, hasError)
 }
 
-// cause returns a sentence for a finding that p explains. It does not repeat the error of a note.
-func (d *diagnosis) cause(p problem.Problem) string {
-	if d.noted(p) {
-		return fmt.Sprintf("The cause is in the note on %s above.", p.Code)
-	}
-	return "Cause: " + describeProblem(p) + "\n" + p.Advice
+// causedBy returns the finding for a failure that p explains. p then gets no note.
+func (d *diagnosis) causedBy(failure string, p problem.Problem) finding {
+	d.cited = append(d.cited, p)
+	return finding{failure + ": " + describeProblem(p), p.Advice}
 }
 
 // problem returns the agent's first problem with one of the codes.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -27,7 +28,7 @@ func TestFindingsUseTheAgentsErrors(t *testing.T) {
 	}{
 		"blocked port":      {leader, "", "{}", server, blocked, []string{"firewall", "cannot reach the servers"}, []string{"no leader"}},
 		"older agent":       {leader, "", "{}", server, "", []string{"i/o timeout", "cannot reach the servers"}, []string{"no leader"}},
-		"remote datacenter": {leader, "dc2", "{}", server, blocked, []string{"not in dc2: cannot connect"}, []string{"dc2 is unreachable"}},
+		"remote datacenter": {leader, "dc2", "{}", server, blocked, []string{"servers of its datacenter: cannot connect"}, []string{"dc2 is unreachable"}},
 		"catalog":           {service, "", "{}", server, blocked, []string{"firewall"}, []string{"troubleshoot leader"}},
 		"join": {leader, "", "{}", "[]", `[{"Code": "join_failed", "Error": "wrong key"}, {"Code": "no_servers", "Error": "none"}]`,
 			[]string{"wrong key"}, []string{"Set retry_join", "no_servers"}},
@@ -57,7 +58,7 @@ func TestFindingsUseTheAgentsErrors(t *testing.T) {
 			}
 			var out strings.Builder
 			d := &diagnosis{console: &cli.Console{Out: &out, Err: &out}, client: cl, datacenter: c.datacenter}
-			if err := c.run(d, t.Context(), "shop"); err != nil || d.result() == nil {
+			if err := c.run(d, t.Context(), "shop"); err != nil || d.finish(t.Context(), nil) == nil {
 				t.Errorf("got error %v and %d findings", err, d.found)
 			}
 			for want, texts := range [][]string{c.never, c.once} {
@@ -73,11 +74,55 @@ func TestFindingsUseTheAgentsErrors(t *testing.T) {
 
 func TestExpiringCertificateKeepsTheExitCode(t *testing.T) {
 	got, failed := runDiagnosis(t, (*diagnosis).leader, map[string]string{
-		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, "/v1/catalog/node/n1": "null",
+		"/v1/agent/self": `{"Config": {"NodeName": "n1"}}`, "/v1/status/leader": `"10.0.0.1:8300"`, probePath: "null",
 		"/v1/operator/autopilot/health": `{"Healthy": true, "FailureTolerance": 1}`,
 		"/v1/agent/problems":            `[{"Code": "certificate_expiring", "Error": "the CA is valid until tomorrow", "Persistent": true}]`,
 	})
 	if failed || !strings.Contains(got, "the CA is valid until tomorrow") {
 		t.Errorf("failed = %v with:\n%s", failed, got)
+	}
+}
+
+func TestFindingsComeFirst(t *testing.T) {
+	got, _ := runDiagnosis(t, (*diagnosis).leader, map[string]string{
+		"/v1/agent/self":     `{"DebugConfig": {"ServerMode": true}, "Stats": {"consul": {"no_leader": "voters: b is unreachable"}}}`,
+		"/v1/agent/members":  `[{"Name": "s1", "Status": 1, "Tags": {"role": "consul"}}]`,
+		"/v1/agent/problems": `[{"Code": "join_incomplete", "Summary": "cannot join", "Error": "refused"}]`,
+	})
+	if !regexp.MustCompile(`(?s)^FOUND  no leader: voters: b is unreachable\n.*\nnote   cannot join.*\nok     the agent`).MatchString(got) {
+		t.Errorf("got:\n%s", got)
+	}
+}
+
+func TestSoleServerMayBootstrap(t *testing.T) {
+	for name, self := range map[string]string{
+		"first start": `{"DebugConfig": {"ServerMode": true, "Bootstrap": true}, "Stats": {"consul": {"no_leader": "no voters yet"}}}`,
+		"restart":     `{"DebugConfig": {"ServerMode": true}, "Stats": {"consul": {"no_leader": ""}}}`,
+	} {
+		got, _ := runDiagnosis(t, (*diagnosis).leader, map[string]string{
+			"/v1/agent/self": self, "/v1/agent/members": `[{"Name": "s1", "Status": 1, "Tags": {"role": "consul"}}]`,
+		})
+		expectTexts(t, name, got, "It elects itself", "!not configured to bootstrap")
+	}
+}
+
+func TestRecoveryIsAdvisedOnlyWithoutAMajority(t *testing.T) {
+	const alive, failed = `{"Status": 1, "Tags": {"role": "consul"}}`, `{"Status": 4, "Tags": {"role": "consul"}}`
+	for third, want := range map[string]string{alive: "!raft recover", failed: "raft recover"} {
+		got, _ := runDiagnosis(t, (*diagnosis).leader, map[string]string{
+			"/v1/agent/self": "{}", "/v1/agent/members": "[" + alive + "," + failed + "," + third + "]",
+		})
+		expectTexts(t, third, got, "servers are not alive", want)
+	}
+}
+
+func TestDeletedRegistrationTokenIsAFinding(t *testing.T) {
+	for response, want := range map[string]string{
+		`[{"ServiceID": "web1", "Error": "ACL not found"}]`: "FOUND  instance web1 was registered with an ACL token that no longer works",
+		`[{"Code": "rpc_failed", "Error": "older agent"}]`:  "!FOUND",
+	} {
+		d, out := fixedAgent(t, http.StatusNotFound, map[string]string{"/v1/agent/problems": response})
+		d.registrationTokens(t.Context(), "web")
+		expectTexts(t, response, out.String(), want)
 	}
 }

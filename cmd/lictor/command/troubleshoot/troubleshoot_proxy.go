@@ -74,7 +74,7 @@ func NewProxy(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 			d.checkApplication(ctx)
 		}
 		if *id == "" && *ip == "" { // exit code 1, as in Consul: a script with an empty variable must not pass
-			return cmp.Or(d.out.printJSON(), cli.Failf("Missing -upstream-envoy-id or -upstream-ip. List their values with: lictor troubleshoot upstreams"))
+			return cmp.Or(d.out.flush(), cli.Failf("Missing -upstream-envoy-id or -upstream-ip. List their values with: lictor troubleshoot upstreams"))
 		}
 		if *id != "" && configured {
 			d.checkUpstream(ctx, *id, true)
@@ -82,7 +82,7 @@ func NewProxy(fs *flag.FlagSet, c *cli.Console) cli.RunFunc {
 		if *ip != "" && configured {
 			d.checkUpstream(ctx, *ip, false)
 		}
-		return d.out.printJSON()
+		return d.out.flush()
 	}
 }
 
@@ -108,13 +108,14 @@ func (d *envoyDiagnosis) checkAgentConnection(ctx context.Context) bool {
 	return true
 }
 
-// askAgent prints the agent's problems, which include the proxies that it refuses, and returns the remedy for a disconnected Envoy.
+// askAgent notes the agent's problems, which include the proxies that it refuses, and returns the remedy for a disconnected Envoy.
 func (d *envoyDiagnosis) askAgent(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
 	if client, err := d.agent.Client(); err == nil {
 		d.out.client = client
 		self, _ := d.out.self(ctx) // the agent may be down, or refuse the token
+		d.out.noteProblems()
 		if noPort := d.out.missingGRPC(self.Config.NodeName); noPort != "" {
 			return noPort + "."
 		}

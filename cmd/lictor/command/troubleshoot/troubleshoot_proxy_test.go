@@ -153,7 +153,7 @@ func TestProbeTimeoutIsNoClosedPort(t *testing.T) {
 	expired, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
 	d.checkApplication(expired)
-	if text := out.String(); !strings.Contains(text, "did not accept a connection within 2s") || strings.Contains(text, "does not listen") {
+	if text := (output{&d.out, &out}).String(); !strings.Contains(text, "did not accept a connection within 2s") || strings.Contains(text, "does not listen") {
 		t.Errorf("got %q", text)
 	}
 }

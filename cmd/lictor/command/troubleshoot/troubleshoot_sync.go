@@ -4,14 +4,20 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 
 	"lictor/catalog/clusterreg"
 	"lictor/cmd/lictor/cli"
+	"lictor/httpapi"
 	"lictor/internal/apiclient"
 )
 
 const syncAdvice = "The agent syncs it when a leader is available. If this persists, check the agent log for sync_failed or sync_delayed: lictor monitor"
+
+const registrationTokenAdvice = `After "ACL not found", the token is unknown here, deleted or expired. ` +
+	`After "Permission denied", it lacks service:write or node:write.` +
+	"\nRegister again with a token that works. For configuration files: lictor acl set-agent-token config_file_service_registration TOKEN"
 
 // syncFailures reports that the agent cannot write services or checks to the catalog.
 func (d *diagnosis) syncFailures(self apiclient.Self) {
@@ -21,9 +27,7 @@ func (d *diagnosis) syncFailures(self apiclient.Self) {
 	}
 	d.report(finding{fmt.Sprintf("the agent on node %s failed to sync %s of its services and checks, so the catalog and DNS may be wrong: %s",
 		self.Config.NodeName, stats.SyncFailures, stats.SyncError),
-		`After "ACL not found", the token is unknown here, deleted or expired. After "Permission denied", it lacks service:write or node:write.` +
-			"\nRegister again with a token that works. For configuration files: lictor acl set-agent-token config_file_service_registration TOKEN\n" +
-			"Raise a quota that is exceeded. For other errors: lictor troubleshoot leader"})
+		registrationTokenAdvice + "\nRaise a quota that is exceeded. For other errors: lictor troubleshoot leader"})
 }
 
 // compareWithAgent reports the instances of a service that the agent has and the catalog lacks. It returns whether the agent
@@ -48,7 +52,29 @@ func (d *diagnosis) compareWithAgent(ctx context.Context, self apiclient.Self, n
 			d.report(finding{fmt.Sprintf("service %s (%s) is registered on this agent but missing from the catalog", name, id), syncAdvice})
 		}
 	}
+	if registered {
+		d.registrationTokens(ctx, name)
+	}
 	return registered, nil
+}
+
+// registrationTokens reports the agent's registrations of a service whose tokens no longer work. They fail only at their next change.
+func (d *diagnosis) registrationTokens(ctx context.Context, name string) {
+	var faults []httpapi.TokenFault
+	if d.client.Get(ctx, "/v1/agent/problems", url.Values{"tokens": {name}}, &faults) != nil {
+		return // as in readProblems
+	}
+	for _, f := range faults {
+		if f.ServiceID == "" { // an older agent ignores the parameter
+			continue
+		}
+		what := "instance " + f.ServiceID
+		if f.CheckID != "" {
+			what = "check " + f.CheckID + " of " + what
+		}
+		d.report(finding{fmt.Sprintf("%s was registered with an ACL token that no longer works, so its changes may not reach the catalog: %s", what, f.Error),
+			registrationTokenAdvice})
+	}
 }
 
 // compareChecks reports the agent's checks of the instances that the catalog lacks, or has with another status.

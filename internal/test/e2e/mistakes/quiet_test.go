@@ -147,7 +147,7 @@ func (h *host) hasNoFindings() error {
 		if err != nil {
 			return err
 		}
-		if regexp.MustCompile(`(?m)^(FOUND|note) `).MatchString(output) {
+		if regexp.MustCompile(`(?m)^(FOUND |note |log +agent.server.raft)`).MatchString(output) {
 			return fmt.Errorf("%s prints:\n%s", args, output)
 		}
 	}
