@@ -42,8 +42,8 @@ export function PeerList() {
                 ? [{ title: 'Mesh traffic', cell: (p: Peering) => <MeshBadge peering={p} /> }]
                 : []),
               { title: 'Remote datacenter', class: 'wide-only', cell: (p) => p.Remote.Datacenter },
-              { title: 'Imported', class: 'end', cell: (p) => p.StreamStatus.ImportedServices?.length ?? 0 },
-              { title: 'Exported', class: 'end', cell: (p) => p.StreamStatus.ExportedServices?.length ?? 0 },
+              { title: 'Imported', class: 'end wide-only', cell: (p) => p.StreamStatus.ImportedServices?.length ?? 0 },
+              { title: 'Exported', class: 'end wide-only', cell: (p) => p.StreamStatus.ExportedServices?.length ?? 0 },
             ]}
             empty={
               <Empty title="No peers">
