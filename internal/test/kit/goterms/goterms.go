@@ -10,7 +10,7 @@ var terms = regexp.MustCompile(strings.Join([]string{
 	`\b[a-z][a-z0-9]*\.[A-Z][a-z]\w*`, // a qualified name, such as strconv.ParseInt
 	`\bGo (struct|value)\b`, `(?i:unmarshal)`, `\bAlias\b`,
 	`interface ?\{`, `\[\]\*?[a-z]`, `\bmap\[`, `\b(bool|u?int(8|16|32|64)?|float(32|64))\b`,
-	`\btime: `, `parsing time`, `illegal base64`, `parse error$`, `index error`, `deadline exceeded`,
+	`(^|\s)time: `, `parsing time`, `illegal base64`, `parse error$`, `index error`, `deadline exceeded`,
 	`%!`, // a mistake in a format
 }, "|"))
 
