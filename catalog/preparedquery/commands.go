@@ -36,6 +36,9 @@ func (s *Set) Apply(tx *state.Tx) (any, error) {
 func (q *Query) checkPreconditions(tx *state.Tx) error {
 	if q.Name != "" {
 		if other := Queries.First(tx, "name", state.FoldKey(q.Name)); other != nil && other.ID != q.ID {
+			if other.Name != q.Name { // the token may not be allowed to read that spelling
+				return commandErrorf("name '%s' aliases an existing query name: names ignore case", q.Name)
+			}
 			return commandErrorf("name '%s' aliases an existing query name: query %s has it", q.Name, other.ID)
 		}
 		if validateID(q.Name) == nil && Queries.Get(tx, q.Name) != nil {

@@ -34,8 +34,8 @@ func TestNamesAreUnique(t *testing.T) {
 		query Query
 		want  string
 	}{
-		{Query{Name: "FIRST", Service: web}, "name 'FIRST' aliases an existing query name: query " + first},
-		{Query{Name: "first", Template: prefix, Service: web}, "name 'first' aliases an existing query name"},
+		{Query{Name: "FIRST", Service: web}, "name 'FIRST' aliases an existing query name"},
+		{Query{Name: "first", Template: prefix, Service: web}, "name 'first' aliases an existing query name: query " + first},
 		{Query{ID: second, Name: "First", Service: web}, "name 'First' aliases an existing query name"},
 		{Query{Name: first, Service: web}, "Name: \"" + first + "\" is the ID of another query"},
 		{Query{Template: prefix, Service: web}, "Name: a template with an empty name already exists; only one is allowed, and it is query "},
@@ -68,6 +68,17 @@ func TestNamesAreUnique(t *testing.T) {
 	_, _, err := k.Execute(k.Log.DB().Read(), acl.AllowAll(), &Execute{Name: catchAll})
 	if err == nil || !strings.Contains(err.Error(), "is a template; execute it by a name that matches its prefix") {
 		t.Errorf("a template by its ID: %v", err)
+	}
+}
+
+// A rule that grants a name does not grant it in another case.
+func TestRefusalHidesTheIDOfANameInAnotherCase(t *testing.T) {
+	k := newManager(t)
+	web := Service{Service: "web"}
+	id := k.add(t, Query{Name: "payments", Service: web})
+	_, err := k.Create(t.Context(), acl.AllowAll(), &Set{Query: Query{Name: "Payments", Service: web}})
+	if err == nil || strings.Contains(err.Error(), id) {
+		t.Errorf("got %v", err)
 	}
 }
 
