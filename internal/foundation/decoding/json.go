@@ -37,7 +37,7 @@ func UnmarshalWith(unmarshal func(text []byte, into any) error, text []byte, int
 	if json.NewDecoder(bytes.NewReader(text)).Decode(&value) != nil {
 		return err
 	}
-	s := &search{unmarshal: unmarshal, target: reflect.TypeOf(into).Elem(), budget: maxSearchBytes, value: value, err: err}
+	s := &search{unmarshal: unmarshal, target: reflect.TypeOf(into).Elem(), budget: searchBudget(value), value: value, err: err}
 	s.narrow()
 	if isSelfExplanatory(s.err) {
 		return s.err

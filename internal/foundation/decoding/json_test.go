@@ -101,6 +101,27 @@ func TestSearchIsLimited(t *testing.T) {
 	}
 }
 
+// Bodies are decoded before the token is checked, so a short one must not cause a long search.
+func TestSearchIsProportionalToTheText(t *testing.T) {
+	for _, c := range []struct {
+		member   string
+		maxCalls int
+		want     string
+	}{
+		{`{},`, 2000, "unexpected JSON number: expected an object"},
+		{`{"Name": "app/port", "Index": 0, "Value": "ODA="},`, 10_010, "unexpected JSON number in [10000]: expected an object"},
+	} {
+		calls := 0
+		err := UnmarshalWith(func(text []byte, into any) error {
+			calls++
+			return json.Unmarshal(text, into)
+		}, []byte("["+strings.Repeat(c.member, 10_000)+"1]"), new([]document))
+		if err == nil || err.Error() != c.want || calls > c.maxCalls {
+			t.Errorf("%s: %d calls, %v", c.member, calls, err)
+		}
+	}
+}
+
 func FuzzUnmarshal(f *testing.F) {
 	f.Add(` {"Children": [{"Inner": {"Port": "1"}, "Until": 1e999}], "Value": [1, {}]} x`)
 	f.Fuzz(func(t *testing.T, text string) {

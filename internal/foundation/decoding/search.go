@@ -20,6 +20,12 @@ const (
 	maxQuoted = 64
 )
 
+// searchBudget grows with the value, so that a short request without a token cannot cause thousands of attempts.
+func searchBudget(value json.RawMessage) int {
+	const base, perByte = 64 << 10, 8
+	return min(base+perByte*len(value), maxSearchBytes)
+}
+
 // A search finds the value that a decoder refuses, by decoding each member of an object or array without the others.
 //
 // The errors of encoding/json cannot serve: they spell a path with Go's names, differ between its releases, and have no path at all
