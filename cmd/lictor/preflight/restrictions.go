@@ -109,9 +109,11 @@ func hasHistoryPatterns(k *Cluster) ([]string, error) {
 	}
 	var prefixes []string
 	for _, s := range settings {
-		prefixes = append(prefixes, s.Prefix)
+		if strings.HasPrefix(s.Prefix, "/") || strings.HasSuffix(s.Prefix, "*") {
+			prefixes = append(prefixes, s.Prefix)
+		}
 	}
-	return found("prefixes of KV history", endingInWildcard(prefixes)), err
+	return found("prefixes of KV history", prefixes), err
 }
 
 // ifWatchesNeedTokens cannot see the watches of other agents, or any agent's environment.

@@ -32,6 +32,7 @@ func prefixPatternCases() []noteCase {
 func historyPatternCases() []noteCase {
 	return []noteCase{
 		applies(fixture{"/v1/kv-history/settings": `[{"Prefix":"app/*"},{"Prefix":"db/"}]`}, `["app/*"]`),
+		applies(fixture{"/v1/kv-history/settings": `[{"Prefix":"/"},{"Prefix":""}]`}, `["/"]`),
 		clean(fixture{"/v1/kv-history/settings": `[{"Prefix":"app/"}]`}),
 	}
 }
