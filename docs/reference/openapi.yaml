@@ -1816,7 +1816,7 @@ paths:
       description: |-
         List what keeps failing on this agent, with the last error, root cause first.
 
-        Permission: `agent:read`.
+        Permission: `agent:read`. With `tokens`, also `service:read`.
       operationId: getAgentProblems
       parameters:
         - allowEmptyValue: true
@@ -1826,6 +1826,10 @@ paths:
           schema:
             enum: ["", "true"]
             type: string
+        - description: Instead list the registrations of this service and its sidecars whose ACL token can no longer sync them.
+          in: query
+          name: tokens
+          schema: {type: string}
         - {$ref: '#/components/parameters/filter'}
       responses:
         "200":
@@ -1837,7 +1841,9 @@ paths:
                     type: array
                   - items: {$ref: '#/components/schemas/LoggingWarning'}
                     type: array
-          description: 'Success. Other forms: With `log`.'
+                  - items: {$ref: '#/components/schemas/TokenFault'}
+                    type: array
+          description: 'Success. Other forms: With `log`. With `tokens`.'
         default: {$ref: '#/components/responses/Error'}
       summary: List what keeps failing on this agent, with the last error, root cause first
       tags: [Agent]
@@ -4363,7 +4369,7 @@ paths:
   /v1/internal/ui/services/page:
     get:
       description: |-
-        Read one page of the service summaries, the unhealthiest first. `Nodes` is null.
+        Read one page of the service summaries, the unhealthiest first. `Nodes` is null. If `search` matches no service, it selects those with an instance whose ID, node name or address contains the whole text.
 
         Permission: Filtered by `node:read` and `service:read`.
       operationId: getInternalUiServicesPage
@@ -4388,7 +4394,7 @@ paths:
           in: query
           name: limit
           schema: {format: int64, type: integer}
-        - description: 'Comma-separated: `service`, `in-mesh`, `not-in-mesh`, `connect-proxy` or a kind of gateway. By default, all but `connect-proxy`.'
+        - description: 'Comma-separated: `service`, `in-mesh`, `not-in-mesh`, `imported`, `connect-proxy` or a kind of gateway. By default, all but `connect-proxy`.'
           in: query
           name: kind
           schema: {type: string}
@@ -9921,7 +9927,9 @@ components:
       type: object
     Problem:
       properties:
-        Advice: {description: the usual remedy, type: string}
+        Advice:
+          description: the usual remedy, or that of this error
+          type: string
         CausedBy:
           description: another listed problem that explains this one
           type: string
@@ -10792,6 +10800,16 @@ components:
           items: {$ref: '#/components/schemas/ConfigLinkedService'}
           type: array
       required: [Kind]
+      type: object
+    TokenFault:
+      properties:
+        CheckID:
+          description: the check, if it has a token of its own
+          type: string
+        Error:
+          description: the denial that its next sync would get
+          type: string
+        ServiceID: {description: the instance, type: string}
       type: object
     TopBacklog:
       properties:
