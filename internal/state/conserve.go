@@ -67,37 +67,3 @@ func (c *conserver) finish() {
 	}
 	*c = conserver{}
 }
-
-// A LeanRow is a Row whose loading from a snapshot leaves garbage of less than half its memory. Collections would mark both states
-// of a restore again and again to free little, so the heap may grow faster while many such rows are loaded.
-type LeanRow interface {
-	LeavesLittleGarbage()
-}
-
-// growingLoad is how many LeanRows a restore loads in succession before the heap may grow faster.
-const growingLoad = 1 << 12
-
-// A loadGrowth lets the heap grow faster during the LeanRows of a restore.
-type loadGrowth struct {
-	rows      int    // LeanRows since the last other row
-	endGrowth func() // nil unless the heap may grow faster
-}
-
-// follow notes the next row.
-func (g *loadGrowth) follow(row Row) {
-	if _, lean := row.(LeanRow); !lean {
-		g.end()
-		return
-	}
-	g.rows++
-	if g.rows == growingLoad {
-		g.endGrowth = gctune.AllowGrowth()
-	}
-}
-
-func (g *loadGrowth) end() {
-	if g.endGrowth != nil {
-		g.endGrowth()
-	}
-	*g = loadGrowth{}
-}

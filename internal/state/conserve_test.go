@@ -99,24 +99,3 @@ func TestHeapGrowsFasterOnlyDuringLargeGrowingCommands(t *testing.T) {
 		t.Error("faster growth outlasts the transaction")
 	}
 }
-
-type leanRow struct{ indexRow }
-
-func (*leanRow) LeavesLittleGarbage() {}
-
-func TestHeapGrowsFasterOnlyDuringManyLeanRows(t *testing.T) {
-	var g loadGrowth
-	defer g.end()
-	for range 2 {
-		for i := 1; i <= growingLoad+1; i++ {
-			g.follow(new(leanRow))
-			if got, want := g.endGrowth != nil, i >= growingLoad; got != want {
-				t.Fatalf("after %d rows, faster growth is %v", i, got)
-			}
-		}
-		g.follow(new(indexRow))
-		if g.endGrowth != nil {
-			t.Fatal("faster growth outlasts the lean rows")
-		}
-	}
-}

@@ -107,12 +107,7 @@ func VerifyRows(r io.Reader, visit func(Row), tables ...AnyTable) error {
 }
 
 func (db *DB) load(tx *Tx, in *msgp.Reader) error {
-	var growth loadGrowth
-	defer growth.end()
-	return scan(in, db.tables, func(t AnyTable, row Row) error {
-		growth.follow(row)
-		return t.load(tx, row)
-	})
+	return scan(in, db.tables, func(t AnyTable, row Row) error { return t.load(tx, row) })
 }
 
 // maxNameLen is the maximum length of a table name, in bytes.

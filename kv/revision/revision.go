@@ -115,9 +115,6 @@ type record struct {
 	Overwritten bool `msg:"Overwritten,omitempty"`
 }
 
-// LeavesLittleGarbage implements state.LeanRow.
-func (*record) LeavesLittleGarbage() {}
-
 // A class decides when the byte limit evicts a record. Each class is in order of age.
 type class uint8
 
