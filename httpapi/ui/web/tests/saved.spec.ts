@@ -44,6 +44,20 @@ test('a new deny is saved above an allow that covers it entirely', async ({ page
   await removeEntries(agent, 'saved-order');
 });
 
+test('a new deny is not saved above its own exception', async ({ page, open, agent }) => {
+  const allows = ['/', '/admin/health'].map((PathPrefix) => ({ Action: 'allow', HTTP: { PathPrefix } }));
+  await useHTTP(agent, 'saved-exception');
+  await agent.api('PUT', exact('saved-exception'), { Permissions: allows });
+  await open('/ui/dc1/intentions/default:web:default:saved-exception');
+  await addDeny(page, '/admin');
+  await expect(permission(page, 3)).toContainText('never reached');
+  await button(page, 'Save').click();
+  await expect(page.getByText('Intention saved')).toBeVisible();
+  const Permissions = [...allows, { Action: 'deny', HTTP: { PathPrefix: '/admin' } }];
+  expect(await agent.api('GET', exact('saved-exception'))).toMatchObject({ Permissions });
+  await removeEntries(agent, 'saved-exception');
+});
+
 test('a deny that would miss its requests is refused at its field', async ({ page, open, agent }) => {
   const deny = permission(page, 1);
   const path = deny.getByLabel('Path', { exact: true });

@@ -32,14 +32,21 @@ function findCoveringAllow(permissions: Permission[], index: number) {
   return permissions.slice(0, index).findIndex((earlier) => earlier.Action === 'allow' && covers(earlier, deny));
 }
 
-/** A stored deny keeps its meaning. So does a deny of every request, which is a usual last line and would end all traffic. */
-const mayMove = (deny: Permission, stored: Permission[]) => !stored.includes(deny) && !covers(deny, everyRequest);
+/**
+ * Reports whether a deny may move above the `passed` permissions. A stored deny keeps its meaning. So does a deny of every request,
+ * which is a usual last line and would end all traffic. No deny passes a narrower allow, which the user put first as an exception.
+ */
+function mayMove(deny: Permission, passed: Permission[], stored: Permission[]) {
+  const isException = (earlier: Permission) => earlier.Action === 'allow' && covers(deny, earlier) && !covers(earlier, deny);
+  return !stored.includes(deny) && !covers(deny, everyRequest) && !passed.some(isException);
+}
 
 /** Moves each new or changed deny above the first allow that covers it entirely. */
 export function raiseDenies(permissions: Permission[], stored: Permission[]) {
   return permissions.reduce((list, permission, index) => {
     const above = findCoveringAllow(list, index);
-    return above >= 0 && mayMove(permission, stored) ? list.toSpliced(index, 1).toSpliced(above, 0, permission) : list;
+    if (above < 0 || !mayMove(permission, list.slice(above, index), stored)) return list;
+    return list.toSpliced(index, 1).toSpliced(above, 0, permission);
   }, permissions);
 }
 
@@ -48,7 +55,7 @@ export function describeOrder(permissions: Permission[], index: number, stored: 
   const above = findCoveringAllow(permissions, index);
   if (above < 0) return undefined;
   const cause = `Permission ${above + 1} allows all of these requests first`;
-  return mayMove(permissions[index]!, stored)
+  return mayMove(permissions[index]!, permissions.slice(above, index), stored)
     ? `${cause}, so saving moves this deny above it.`
     : `${cause}, so this deny is never reached.`;
 }
