@@ -1,4 +1,4 @@
-import type { Page } from '@playwright/test';
+import type { Page, Route } from '@playwright/test';
 import { sections, type SectionName } from '../src/app/sections';
 import { Agent, rootToken } from './support/agent';
 import { audit, expect, test } from './support/fixtures';
@@ -229,3 +229,31 @@ test('a hidden edit still detects a conflict, and ends with its page', async ({ 
   await link(page, 'second').click();
   await expect(editor(page)).toHaveText('other');
 });
+
+for (const ending of ['a switch of token', 'the deletion of the token']) {
+  test(`a move that ${ending} interrupts is reported until the user dismisses that`, async ({ page }) => {
+    const user = await createToken('global-management');
+    const folder = `moving-${user.AccessorID}/`;
+    const notice = page.getByRole('alert').filter({ hasText: 'may be incomplete' });
+    await putKeys(agent, Object.fromEntries(Array.from({ length: 100 }, (_, i) => [folder + i, ''])));
+    const other = await openTab(page);
+    await logIn(other, user.SecretID);
+    await page.goto(`${agent.url}/ui/dc1/kv/${folder}`);
+    await button(page, 'Move').click();
+    await page.getByLabel('Destination').fill(`moved/${folder}`);
+    await button(page, 'Preview').click();
+    await expect(button(page, 'Move 100 keys')).toBeVisible();
+    const firstStep = new Promise<Route>((resolve) => void page.route('**/v1/txn*', resolve, { times: 1 }));
+    await button(page, 'Move 100 keys').click();
+    const held = await firstStep;
+    const response = await held.fetch();
+    await endings[ending]!({ page, other }, user.AccessorID);
+    await expect(page.getByRole('dialog')).toHaveCount(0);
+    await held.fulfill({ response });
+    await expect(notice).toBeVisible();
+    await audit(page, 'write-interrupted');
+    expect(await agent.api('GET', `/v1/kv/${folder}?keys`)).toHaveLength(58);
+    await button(notice, 'Dismiss').click();
+    await expect(notice).toHaveCount(0);
+  });
+}

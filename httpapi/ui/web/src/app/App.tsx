@@ -7,6 +7,7 @@ import { pageLoaders } from '../pages';
 import { ClusterStatus } from './ClusterStatus';
 import { ErrorBoundary } from './ErrorBoundary';
 import { HeldEdit } from './HeldEdit';
+import { InterruptedWrite } from './InterruptedWrite';
 import { pageKey } from './pageKey';
 import { Problems, ProblemsLink, useProblems } from './Problems';
 import { route } from './router';
@@ -31,6 +32,7 @@ export function App() {
         <ClusterStatus key={dc} datacenters={datacenters} problemsLink={problemsLink}>
           {section === 'overview' && <Problems groups={problems} />}
           <HeldEdit />
+          <InterruptedWrite />
           <ErrorBoundary>
             {/* The key discards page state when the datacenter or the user changes. */}
             {section ? <SectionPage key={`${dc}/${name}/${pageKey.value}`} section={section} path={path} /> : <NotFound />}

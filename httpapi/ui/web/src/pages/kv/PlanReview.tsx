@@ -1,5 +1,6 @@
 import { useMemo, useState } from 'preact/hooks';
 import { useAction } from '../../api/useAction';
+import { useInterruptionNotice } from '../../app/InterruptedWrite';
 import { useUnsavedGuard } from '../../app/router';
 import { Managed } from '../../apply/Managed';
 import { Badge } from '../../components/Badge';
@@ -13,7 +14,7 @@ import { AtomicityNotice } from './AtomicityNotice';
 import { ContentDiff } from './ContentDiff';
 import { sizeOf } from './encoding';
 import { newMoveNote } from './history/deletions';
-import { applyBatches, batchWrites, changedKeys, overwrites, type PlannedWrite } from './plan';
+import { applyBatches, batchWrites, changedKeys, isAtomic, overwrites, type PlannedWrite } from './plan';
 import { useCloseSignal } from './useCloseSignal';
 
 interface Props {
@@ -36,6 +37,7 @@ export function PlanReview({ action, plan, onBack, onDone }: Props) {
   const batches = useMemo(() => batchWrites(writes), [writes]);
   const closed = useCloseSignal();
   useUnsavedGuard(busy);
+  useInterruptionNotice(!isAtomic(batches) && (busy || Boolean(error)));
   async function apply() {
     const note = writes.some((write) => write.deleteSource) ? newMoveNote() : undefined;
     await applyBatches(batches, closed, note).catch((failure: Error) => {

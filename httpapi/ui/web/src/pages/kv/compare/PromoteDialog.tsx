@@ -1,5 +1,6 @@
 import { useMemo, useState } from 'preact/hooks';
 import { useAction } from '../../../api/useAction';
+import { useInterruptionNotice } from '../../../app/InterruptedWrite';
 import { useUnsavedGuard } from '../../../app/router';
 import { Managed } from '../../../apply/Managed';
 import { Badge } from '../../../components/Badge';
@@ -12,7 +13,7 @@ import { toast } from '../../../components/Toast';
 import { AtomicityNotice } from '../AtomicityNotice';
 import { ContentDiff } from '../ContentDiff';
 import { NoteField } from '../history/NoteField';
-import { applyBatches, batchWrites } from '../plan';
+import { applyBatches, batchWrites, isAtomic } from '../plan';
 import { useCloseSignal } from '../useCloseSignal';
 import { kindOf, promotion, type Difference } from './differences';
 
@@ -41,6 +42,7 @@ export function PromoteDialog({ folder, differences: initial, onClose }: Props) 
   const close = () => onClose(busy || Boolean(error));
   const total = (kind: string) => differences.filter((difference) => kindOf(difference) === kind).length.toLocaleString();
   useUnsavedGuard(busy);
+  useInterruptionNotice(!isAtomic(batches) && (busy || Boolean(error)));
   async function promote() {
     await applyBatches(batches, closed, note).catch((failure: Error) => {
       if (closed.aborted) toast(failure.message);

@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { useAction } from '../../../api/useAction';
+import { useInterruptionNotice } from '../../../app/InterruptedWrite';
 import { useUnsavedGuard } from '../../../app/router';
 import { count } from '../../../components/format';
 import { ErrorNotice } from '../../../components/States';
@@ -37,6 +38,7 @@ export function RollbackReview({ target, plan, onBack, onRerun, onClose, childre
   const closed = useCloseSignal();
   const total = plan.Changes.length;
   useUnsavedGuard(busy);
+  useInterruptionNotice(busy || Boolean(error));
   async function apply() {
     setOutcome({ Applied: 0, Conflicts: [] });
     for await (const progress of applyPlan(plan.Changes, note, closed)) {
