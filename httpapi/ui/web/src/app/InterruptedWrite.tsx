@@ -24,11 +24,15 @@ export function useInterruptionNotice(unfinished: boolean) {
 export function InterruptedWrite() {
   if (!interrupted.value) return null;
   return (
-    <p class="notice warning problems" role="alert">
-      The token changed or ended during a write of several keys, which may be incomplete. Preview it again to see what is left.{' '}
-      <button class="small" onClick={() => (interrupted.value = false)}>
-        Dismiss
-      </button>
-    </p>
+    <div class="notice warning problems" role="alert">
+      <p>
+        The token changed or ended during a write of several keys, which may be incomplete. Preview it again to see what is left.
+      </p>
+      <div>
+        <button class="small" onClick={() => (interrupted.value = false)}>
+          Dismiss
+        </button>
+      </div>
+    </div>
   );
 }
