@@ -20,6 +20,7 @@ import (
 var sharedParameters = map[string]bool{
 	"readOptions": true, "rpcHeader": true, "requestToken": true, "clientToken": true, "wantsPretty": true, "wantsCached": true, "writeResult": true,
 	"Server.registryRequest": true, "Server.rowParameters": true, "Server.fail": true, "isBlocking": true,
+	"hasFilter": true, // decides only whether a problem is reported
 }
 
 var rowParameterNames = map[string]string{"tags": "tag", "meta": "node-meta", "filter": "filter", "near": "near", "peer": "peer"}
