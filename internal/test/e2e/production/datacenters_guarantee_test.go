@@ -209,7 +209,8 @@ func (o *outage) emptyPrimary(t *testing.T) {
 	o.kill(o.primaries...)
 	o.on(t, dc1, `sudo find /var/lib/lictor -mindepth 1 -delete
 		sudo lictor cluster create -output-dir=empty
-		CONSUL_HTTP_TOKEN=$(cat empty/management.token) `+o.page.token)
+		export CONSUL_HTTP_TOKEN=$(cat empty/management.token)
+		`+o.page.token)
 	for _, addr := range []string{dc2, dc3} {
 		o.awaitStatus(t, addr, "refuses the new cluster's certificate", func(s enrollment.Status) bool { return strings.Contains(s.SyncError, "certificate") })
 	}
