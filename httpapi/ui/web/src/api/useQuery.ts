@@ -68,13 +68,15 @@ export function useQuery<T>(
 ): Query<T> & { reload: () => void } {
   const url = path && withParams(path, params);
   // The sidebar and the banners outlive a page, but must not show what another token read.
-  const id = `${token.value} ${url}`;
+  const secret = token.value;
+  const id = `${secret} ${url}`;
   const [state, setState] = useState<Query<T> & { id?: string }>({});
   const [reloads, setReloads] = useState(0);
   useEffect(() => {
     if (!url) return;
     const mayBlock = (index: number) => index > 0 && (main || !connectionHeld()) && !leaderless.peek();
     const follow = async (signal: AbortSignal) => {
+      if (token.peek() !== secret) return; // this effect is about to run again for the new token
       const readNow = () => read(url, optional, signal);
       const needsServer = !url.startsWith('/v1/agent/');
       const readOnce = () => (urgent || main ? readNow() : inTurn(signal, needsServer, readNow));
@@ -94,7 +96,7 @@ export function useQuery<T>(
     };
     const onError = (error: APIError) => setState((last) => failed(last, id, error));
     return runWhileVisible(main ? (signal) => holdForStream(() => follow(signal)) : follow, onError, stopIfDenied);
-  }, [id, url, blocking, main, poll, optional, stopIfDenied, urgent, parse, reloads]);
+  }, [id, secret, url, blocking, main, poll, optional, stopIfDenied, urgent, parse, reloads]);
   return { ...(state.id === id ? state : {}), reload: () => setReloads((n) => n + 1) };
 }
 
