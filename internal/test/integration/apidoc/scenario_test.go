@@ -341,7 +341,8 @@ func (c *contract) operator() {
 }
 
 func (c *contract) agentLifecycle() {
-	c.get("/v1/agent/problems?log", "/v1/agent/problems?tokens=web")
+	c.get("/v1/agent/problems?log")
+	c.expect(http.StatusOK, c.request("GET /v1/agent/problems?tokens=web").as(c.tokenWith("`agent:read` and `service:read`")))
 	c.get("/v1/agent/self", "/v1/agent/host", "/v1/agent/version", "/v1/agent/ready?voter", "/v1/agent/security", "/v1/agent/problems", "/v1/agent/at-rest",
 		"/v1/agent/members?releases", "/v1/agent/metrics", "/v1/agent/metrics?format=prometheus", "/v1/agent/monitor?loglevel=debug&logjson")
 	c.do("PUT /v1/agent/at-rest/rotate")
