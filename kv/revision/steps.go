@@ -18,7 +18,7 @@ func (s *Setting) Steps(tx *state.Tx, batch int) (steps []Setting) {
 	if present == nil || (s.MaxRevisions >= present.MaxRevisions && s.MaxBytes >= present.MaxBytes) {
 		return nil
 	}
-	c := s.takeCensus(tx)
+	c := s.countRevisions(tx)
 	if c.revisions <= batch {
 		return nil
 	}
@@ -47,14 +47,14 @@ func (s *Setting) Steps(tx *state.Tx, batch int) (steps []Setting) {
 	return steps
 }
 
-// A census describes the revisions to which a setting would apply.
-type census struct {
+// revisionCounts describes the revisions to which a setting would apply.
+type revisionCounts struct {
 	revisions int
 	keysAbove []int // at position n, the number of keys that have more than n revisions
 	bytes     int64 // what counts against MaxBytes, of the revisions within MaxRevisions
 }
 
-func (s *Setting) takeCensus(tx *state.Tx) (c census) {
+func (s *Setting) countRevisions(tx *state.Tx) (c revisionCounts) {
 	for stored := range s.keys(tx) {
 		c.revisions += len(stored)
 		for i, r := range slices.Backward(stored) {
