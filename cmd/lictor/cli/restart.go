@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// lastRestartRequestTime exceeds the time for which an agent waits for its turn in one request.
-	lastRestartRequestTime = 20 * time.Second
+	// restartTurnTime exceeds the time for which an agent waits for its turn in one request.
+	restartTurnTime = 20 * time.Second
 	// restartRequestPause separates two requests.
 	restartRequestPause = 100 * time.Millisecond
 )
@@ -26,17 +26,18 @@ type RestartRequest struct {
 }
 
 // RequestRestart returns nil once the agent has accepted the restart. It repeats the request while a voter waits for its turn, and
-// says so once. It lets the last request finish, because the outcome of a canceled one is unknown.
+// says so once. The last request has as much time as the first, because the agent validates its configuration when its turn has come,
+// and the outcome of a canceled request is unknown.
 func (c *Console) RequestRestart(ctx context.Context, cl *apiclient.Client, r RestartRequest) error {
 	request := apiclient.Request{Method: http.MethodPut, Path: "/v1/agent/restart", Token: r.Token}
 	if r.Force {
 		request.Query = url.Values{"force": {"1"}}
 	}
 	deadline := time.Now().Add(r.Timeout)
-	ctx, cancel := context.WithDeadline(ctx, deadline.Add(lastRestartRequestTime))
-	defer cancel()
 	for first := true; ; first = false {
-		err := cl.Call(ctx, request, nil)
+		requestCtx, cancel := context.WithTimeout(ctx, r.Timeout+restartTurnTime)
+		err := cl.Call(requestCtx, request, nil)
+		cancel()
 		kind, servers := reason.Get(err)
 		if kind != reason.QuorumAtRisk || !time.Now().Before(deadline) {
 			return err

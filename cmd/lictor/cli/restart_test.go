@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -10,12 +12,15 @@ import (
 
 	"lictor/internal/apiclient"
 	"lictor/internal/foundation/reason"
+	"lictor/internal/foundation/retry"
 )
 
-// A waitingVoter refuses each restart after five seconds, until its turn has come or the request is forced.
+// A waitingVoter refuses each restart after five seconds, until its turn has come or the request is forced. It then
+// validates its configuration, and accepts.
 type waitingVoter struct {
-	turn    time.Time
-	refusal reason.Kind
+	turn       time.Time
+	refusal    reason.Kind
+	validation time.Duration
 }
 
 func (v waitingVoter) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -24,27 +29,34 @@ func (v waitingVoter) RoundTrip(r *http.Request) (*http.Response, error) {
 		time.Sleep(5 * time.Second)
 		reason.SetHeader(w.Header(), v.refusal, "s2, s3")
 		w.WriteHeader(http.StatusConflict)
+	} else {
+		retry.Wait(r.Context(), nil, v.validation)
 	}
-	return w.Result(), r.Context().Err()
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
+	return w.Result(), nil
 }
 
 func TestRequestRestart(t *testing.T) {
 	const waiting = "Waiting up to 1m0s for this server's turn. Not ready: s2, s3\n"
 	for name, x := range map[string]struct {
 		turnAfter, takes time.Duration
+		validation       time.Duration
 		refusal, want    reason.Kind
 		force            bool
 		output           string
 	}{
 		"at once":         {},
 		"after a wait":    {turnAfter: 20 * time.Second, takes: 20 * time.Second, refusal: reason.QuorumAtRisk, output: waiting},
+		"late and slow":   {turnAfter: 55 * time.Second, validation: 30 * time.Second, takes: 86 * time.Second, refusal: reason.QuorumAtRisk, output: waiting},
 		"never":           {turnAfter: time.Hour, takes: 61 * time.Second, refusal: reason.QuorumAtRisk, want: reason.QuorumAtRisk, output: waiting},
 		"forced":          {turnAfter: time.Hour, refusal: reason.QuorumAtRisk, force: true},
 		"another refusal": {turnAfter: time.Hour, takes: 5 * time.Second, refusal: reason.Other, want: reason.Other},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
-			cl, err := apiclient.New(apiclient.Config{Transport: waitingVoter{start.Add(x.turnAfter), x.refusal}})
+			cl, err := apiclient.New(apiclient.Config{Transport: waitingVoter{start.Add(x.turnAfter), x.refusal, x.validation}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -57,4 +69,18 @@ func TestRequestRestart(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRequestRestartEndsIfTheAgentHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		cl, err := apiclient.New(apiclient.Config{Transport: waitingVoter{validation: time.Hour}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = new(Console).RequestRestart(t.Context(), cl, RestartRequest{Timeout: time.Second})
+		if took := time.Since(start); !errors.Is(err, context.DeadlineExceeded) || took != time.Second+restartTurnTime {
+			t.Errorf("got %v after %s", err, took)
+		}
+	})
 }
