@@ -25,7 +25,7 @@ func Strict(text []byte, into any) error {
 }
 
 // UnmarshalWith calls unmarshal. If that refuses a value, the error names the value's path, such as Checks[0].Interval, and wraps the
-// decoder's error. A syntax error and an unknown field keep their texts.
+// decoder's error. In a large text, the path may be incomplete. A syntax error and an unknown field keep their texts.
 //
 // After a failure, it calls unmarshal again with parts of text and new targets of the same type, so unmarshal must not require any field.
 func UnmarshalWith(unmarshal func(text []byte, into any) error, text []byte, into any) error {
@@ -37,7 +37,7 @@ func UnmarshalWith(unmarshal func(text []byte, into any) error, text []byte, int
 	if json.NewDecoder(bytes.NewReader(text)).Decode(&value) != nil {
 		return err
 	}
-	s := &search{unmarshal: unmarshal, target: reflect.TypeOf(into).Elem(), budget: searchBudget(value), value: value, err: err}
+	s := &search{unmarshal: unmarshal, target: reflect.TypeOf(into).Elem(), budget: maxSearchBytes, value: value, err: err}
 	s.narrow()
 	if isSelfExplanatory(s.err) {
 		return s.err
@@ -61,12 +61,15 @@ func (e *valueError) Unwrap() error { return e.cause }
 
 // describe returns the text of the error for the value that the search has found. Only a decoder's own error can quote the value.
 func (s *search) describe() string {
+	wrong, isWrongType := errors.AsType[*json.UnmarshalTypeError](s.err)
 	where := ""
-	if s.path != "" {
+	switch {
+	case s.gaveUp && isWrongType && wrong.Field != "":
+		where = " in " + shorten.WithEllipsis(wrong.Field, maxQuoted)
+	case s.path != "":
 		where = " in " + s.path
 	}
 	got, format := kindOf(s.value), s.stringFormat()
-	wrong, isWrongType := errors.AsType[*json.UnmarshalTypeError](s.err)
 	switch {
 	case format != "" && got != "string":
 		return fmt.Sprintf("unexpected JSON %s%s: expected %s", got, where, format)

@@ -84,40 +84,31 @@ func TestSuccessDecodesOnce(t *testing.T) {
 	}
 }
 
+// Bodies are decoded before the token is checked, so the search must add little to the cost of a refusal.
 func TestSearchIsLimited(t *testing.T) {
-	// Each attempt repeats the key, so a complete search would decode 10 GB.
-	key := strings.Repeat("k", 100_000)
-	text := `{"` + key + `": [` + strings.Repeat("1,", 100_000) + `"x"]}`
-	decoded := 0
-	err := UnmarshalWith(func(text []byte, into any) error {
-		decoded += len(text)
-		if decoded > 2*maxSearchBytes {
-			t.Fatal("the search did not stop")
-		}
-		return json.Unmarshal(text, into)
-	}, []byte(text), new(map[string][]int))
-	if err == nil || len(err.Error()) > 200 || !strings.HasPrefix(err.Error(), `unexpected JSON string in ["kkk`) {
-		t.Errorf("got %.300v", err)
+	const maxAddedBytes, maxCalls = 80 << 10, 300
+	long := strings.Repeat("x", 400_000)
+	nested := func(depth int, inner string) string {
+		return strings.Repeat(`{"Children": [`, depth) + inner + strings.Repeat("]}", depth)
 	}
-}
-
-// Bodies are decoded before the token is checked, so a short one must not cause a long search.
-func TestSearchIsProportionalToTheText(t *testing.T) {
-	for _, c := range []struct {
-		member   string
-		maxCalls int
-		want     string
-	}{
-		{`{},`, 2000, "unexpected JSON number: expected an object"},
-		{`{"Name": "app/port", "Index": 0, "Value": "ODA="},`, 10_010, "unexpected JSON number in [10000]: expected an object"},
+	for name, c := range map[string]struct{ text, want string }{
+		"large and deep":    {nested(30, `{"Name": "`+long+`", "Count": "1"}`), "unexpected JSON string in Children."},
+		"small and deep":    {nested(30, `{"Name": "`+long[:8000]+`", "Count": "1"}`), "unexpected JSON string in Children."},
+		"many members":      {nested(1, strings.Repeat("{},", 10_000)+`{"Count": "1"}`), "unexpected JSON string in Children."},
+		"long key":          {`{"Meta": {"` + long + `": 1}}`, "unexpected JSON number in Meta"},
+		"beside a long one": {`{"Name": "` + long + `", "Children": [{}, {"Count": "1"}]}`, "unexpected JSON string in Children[1].Count:"},
 	} {
-		calls := 0
+		added, calls := -len(c.text), 0
 		err := UnmarshalWith(func(text []byte, into any) error {
+			added += len(text)
 			calls++
 			return json.Unmarshal(text, into)
-		}, []byte("["+strings.Repeat(c.member, 10_000)+"1]"), new([]document))
-		if err == nil || err.Error() != c.want || calls > c.maxCalls {
-			t.Errorf("%s: %d calls, %v", c.member, calls, err)
+		}, []byte(c.text), new(document))
+		if added > maxAddedBytes || calls > maxCalls {
+			t.Errorf("%s: the search decoded %d bytes in %d calls", name, added, calls)
+		}
+		if err == nil || len(err.Error()) > 400 || !strings.HasPrefix(err.Error(), c.want) {
+			t.Errorf("%s: got %.500v", name, err)
 		}
 	}
 }

@@ -12,24 +12,18 @@ import (
 )
 
 const (
-	// maxSearchBytes limits the text that a search reads. Beyond it, the error names an object or array around the value.
-	maxSearchBytes = 4 << 20
+	// maxSearchBytes limits the text that a search decodes. It is small, because a request without a token can cause a search.
+	maxSearchBytes = 64 << 10
 	// attemptBytes is charged for each decoding in addition to its text, which limits their number.
 	attemptBytes = 256
-	// maxQuoted limits each key and number in an error, in bytes.
+	// maxQuoted limits each key, number and path of encoding/json in an error, in bytes.
 	maxQuoted = 64
 )
 
-// searchBudget grows with the value, so that a short request without a token cannot cause thousands of attempts.
-func searchBudget(value json.RawMessage) int {
-	const base, perByte = 64 << 10, 8
-	return min(base+perByte*len(value), maxSearchBytes)
-}
-
 // A search finds the value that a decoder refuses, by decoding each member of an object or array without the others.
 //
-// The errors of encoding/json cannot serve: they spell a path with Go's names, differ between its releases, and have no path at all
-// for a type that decodes itself.
+// The errors of encoding/json serve only if it gives up: they spell a path with Go's names, differ between its releases, and have no
+// path at all for a type that decodes itself.
 type search struct {
 	unmarshal func([]byte, any) error
 	target    reflect.Type
@@ -39,6 +33,7 @@ type search struct {
 	err            error           // the error for value
 	path           string          // of value, as the input spells it
 	prefix, suffix string          // the JSON that puts a value at that path
+	gaveUp         bool            // the cause is somewhere within value
 }
 
 // try decodes a document that has only the given value, at the current path.
@@ -75,6 +70,10 @@ func (s *search) descend() bool {
 		if d.Decode(&member) != nil {
 			return false
 		}
+		if len(opening)+len(member) > s.budget {
+			s.budget -= attemptBytes
+			continue
+		}
 		if err := s.try(opening + string(member) + brackets[1:]); err != nil {
 			s.value, s.err = member, err
 			s.path += step
@@ -82,6 +81,7 @@ func (s *search) descend() bool {
 			return true
 		}
 	}
+	s.gaveUp = true
 	return false
 }
 
