@@ -168,7 +168,7 @@ func agentRoutes(s *Server) []route {
 		})),
 		on("/v1/agent/problems", bind(get, h.problems, spec.Operation{
 			Summary:    "List what keeps failing on this agent, with the last error, root cause first.",
-			Permission: "`agent:read`. With `tokens`, also `service:read`.",
+			Permission: "`agent:read`. With `tokens`, also `service:read`. A sidecar is listed only with `service:read` on its own name.",
 			Params: []spec.Param{
 				spec.Flag("log", "Instead list the log's distinct warnings and errors of the last 15 minutes, up to 64, oldest first."),
 				spec.String("tokens", "Instead list the registrations of this service and its sidecars whose ACL token can no longer sync them."),

@@ -164,3 +164,33 @@ func TestRegistrationWithADeletedTokenIsListed(t *testing.T) {
 		}
 	})
 }
+
+func TestTokenFaultsOmitUnreadableSidecars(t *testing.T) {
+	t.Parallel()
+	Run(t, 1, 0, aclDenyConfig, func(c *Cluster) {
+		n := c.Leader()
+		accessor, secret := n.newReader("writer", `service_prefix "" { policy = "write" }`)
+		n.putOK("/v1/agent/service/register?token="+secret, `{"Name": "web", "Port": 80, "Connect": {"SidecarService": {}}}`)
+		n.Request("DELETE", "/v1/acl/token/"+accessor, "")
+		for name, want := range map[string]struct {
+			rule string
+			ids  []string
+		}{
+			"exact":  {`service "web"`, []string{"web"}},
+			"prefix": {`service_prefix "web"`, []string{"web", "web-sidecar-proxy"}},
+		} {
+			_, reader := n.newReader(name, want.rule+` { policy = "read" } agent_prefix "" { policy = "read" }`)
+			var faults []httpapi.TokenFault
+			if err := json.Unmarshal([]byte(n.Get("/v1/agent/problems?tokens=web&token="+reader)), &faults); err != nil {
+				c.Fatalf("list the faults: %v", err)
+			}
+			var got []string
+			for _, f := range faults {
+				got = append(got, f.ServiceID)
+			}
+			if !slices.Equal(got, want.ids) {
+				c.Errorf("with %s: got %v, want %v", want.rule, got, want.ids)
+			}
+		}
+	})
+}
