@@ -9,6 +9,8 @@ import (
 const (
 	blockFormat   = `http_config { block_endpoints = [%q] }`
 	excludeFormat = `kv_replication { datacenter = "dc2" prefix { source = "a/" exclude = [%q] } }`
+	denyFormat    = `config_entries { bootstrap = [{ Kind = "service-intentions" Name = "web"
+		Sources = [{ Name = "a" Permissions = [{ Action = "deny" HTTP { PathPrefix = %q } }] }] }] }`
 )
 
 func TestBlockedEndpointsCoverWhatTheyMean(t *testing.T) {
@@ -24,8 +26,6 @@ func TestBlockedEndpointsCoverWhatTheyMean(t *testing.T) {
 }
 
 func TestPatternsThatNoPrefixStandsForAreErrors(t *testing.T) {
-	const bootstrap = `config_entries { bootstrap = [{ Kind = "service-intentions" Name = "web"
-		Sources = [{ Name = "a" Permissions = [{ Action = "deny" HTTP { PathPrefix = %q } }] }] }] }`
 	for _, c := range []struct{ format, value, want string }{
 		{blockFormat, "/v1/kv/*/secret", "only a last * is a wildcard"},
 		{blockFormat, "/v1/acl.*", "only a last * is a wildcard"},
@@ -33,13 +33,18 @@ func TestPatternsThatNoPrefixStandsForAreErrors(t *testing.T) {
 		{excludeFormat, "a/*.pem", "only a last * is a wildcard"},
 		{excludeFormat, "a/b/.*", "only a last * is a wildcard"},
 		{excludeFormat, "a/*", "no keys would be replicated"},
-		{bootstrap, "/admin/*", `write PathPrefix = "/admin/"`},
+		{denyFormat, "/admin/*", `write PathPrefix = "/admin/"`},
 	} {
 		_, err := Load(Options{Dev: true, Fragments: []string{fmt.Sprintf(c.format, c.value)}})
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), c.value) {
 			t.Errorf("%s: got %v, want %q", c.value, err, c.want)
 		}
 	}
+}
+
+// Client agents often share a file with the servers, but never store its entries.
+func TestClientAgentStartsWithAPatternInABootstrapDeny(t *testing.T) {
+	mustLoad(t, Options{Fragments: []string{fmt.Sprintf("data_dir = %q", t.TempDir()), fmt.Sprintf(denyFormat, "/admin/*")}})
 }
 
 func TestWidenedPrefixesAreListedAsWritten(t *testing.T) {
