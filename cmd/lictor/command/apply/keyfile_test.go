@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
 
@@ -127,7 +128,7 @@ func TestExportIsAnExactCopy(t *testing.T) {
 	for range 20_000 {
 		value, x := randomValue(random), new(export)
 		x.addKey(&kv.Entry{Key: "a", Value: value})
-		if len(x.leftOut) == 1 && hasByteOrderMark(value) {
+		if len(x.leftOut) == 1 && hasByteOrderMark(value) && !utf8.Valid(value) { // UTF-16
 			continue
 		}
 		if len(x.files) != 1 {
