@@ -25,6 +25,16 @@ func ifConsulMembers(k *Cluster) ([]string, error) {
 	return ifUsed(len(names) > 0, err)
 }
 
+func ifACLs(k *Cluster) ([]string, error) { return ifUsed(k.hasACLs, nil) }
+
+func ifACLsInSeveralDatacenters(k *Cluster) ([]string, error) {
+	if !k.hasACLs {
+		return nil, nil
+	}
+	names, err := Get[[]string](k, "/v1/catalog/datacenters", nil)
+	return ifUsed(len(names) > 1, err)
+}
+
 // ifServices does not count the service of the servers.
 func ifServices(k *Cluster) ([]string, error) {
 	services, err := Get[map[string][]string](k, "/v1/catalog/services", nil)

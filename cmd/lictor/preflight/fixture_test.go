@@ -42,7 +42,7 @@ func (f fixture) body(path string) string {
 		cmp.Or(f[node], "s1"), cmp.Or(f[version], "1.21.4"), cmp.Or(f[debugConfig], `"GRPCPort":-1`))
 	empty := fixture{
 		"/v1/agent/self": self, "/v1/agent/members": members("1"), "/v1/catalog/services": `{}`, "/v1/connect/ca/roots": `{}`,
-		"/v1/connect/intentions/check": `{"Allowed":false}`,
+		"/v1/connect/intentions/check": `{"Allowed":false}`, "/v1/agent/services": `{}`,
 	}
 	return cmp.Or(f[path], empty[path], `[]`)
 }

@@ -1,7 +1,10 @@
 package preflight
 
 import (
+	"cmp"
+	"maps"
 	"net/url"
+	"slices"
 
 	"lictor/catalog"
 )
@@ -54,24 +57,16 @@ func (k *Cluster) aliasedAndCritical() (aliased, critical map[instanceKey]bool, 
 	return aliased, critical, err
 }
 
-func sidecarsHideCriticalServices(k *Cluster) ([]string, error) {
-	sidecars, err := k.sidecarsWithoutAlias()
-	var names []string
-	for _, s := range sidecars {
-		if s.hidesItsService {
-			names = append(names, s.name)
-		}
-	}
-	return found("passing sidecars whose service is critical", names), err
-}
-
 func sidecarsLackAlias(k *Cluster) ([]string, error) {
 	sidecars, err := k.sidecarsWithoutAlias()
-	var names []string
+	var all, hiding []string
 	for _, s := range sidecars {
-		names = append(names, s.name)
+		all = append(all, s.name)
+		if s.hidesItsService {
+			hiding = append(hiding, s.name)
+		}
 	}
-	return found("sidecars without an alias check", names), err
+	return slices.Concat(found("passing sidecars whose service is critical", hiding), found("sidecars without an alias check", all)), err
 }
 
 func ifExternalNodes(k *Cluster) ([]string, error) {
@@ -79,7 +74,22 @@ func ifExternalNodes(k *Cluster) ([]string, error) {
 	return ifUsed(len(nodes) > 0, err)
 }
 
-func ifTTLChecks(k *Cluster) ([]string, error) {
+// sharesIDs leaves TTL checks to the operator, because only the last instance with an ID has the check.
+func sharesIDs(k *Cluster) ([]string, error) {
+	triggers, servicesErr := takesServerServiceID(k)
+	if len(triggers) > 0 {
+		return triggers, servicesErr
+	}
 	checks, err := Get[[]struct{}](k, "/v1/health/state/any", url.Values{"filter": {`Type == "ttl"`}})
-	return ifUsed(len(checks) > 0, err)
+	return ifUsed(len(checks) > 0, cmp.Or(servicesErr, err))
+}
+
+// takesServerServiceID asks the agent, because the leader keeps replacing such a service in the catalog.
+func takesServerServiceID(k *Cluster) ([]string, error) {
+	if !k.running.ServerMode {
+		return nil, nil
+	}
+	services, err := Get[map[string]struct{}](k, "/v1/agent/services", nil)
+	taken := slices.ContainsFunc(slices.Collect(maps.Keys(services)), catalog.IsServerServiceID)
+	return foundIf(taken, `a service with the ID "consul" on the server %q`, k.Node), err
 }

@@ -21,22 +21,19 @@ func sidecarWithChecks(id string, checks ...string) fixture {
 
 const webSidecar = "web-sidecar-proxy"
 
-func hiddenServiceCases() []noteCase {
-	const failed = "web,http,critical"
+func sidecarAliasCases() []noteCase {
+	const (
+		failed   = "web,http,critical"
+		onlyLack = `[sidecars without an alias check: ["c1/` + webSidecar + `"]]`
+	)
 	return []noteCase{
-		applies(sidecarWithChecks(webSidecar, failed), "c1/"+webSidecar),
-		clean(nil),
-		clean(sidecarWithChecks(webSidecar)),
+		applies(sidecarWithChecks(webSidecar, failed), `whose service is critical: ["c1/`+webSidecar),
+		applies(sidecarWithChecks(webSidecar), onlyLack),
+		applies(sidecarWithChecks(webSidecar, failed, webSidecar+",tcp,critical"), onlyLack),
+		applies(sidecarWithChecks(webSidecar, failed, ",ttl,critical"), onlyLack),
+		clean(sidecarWithChecks(webSidecar, failed, webSidecar+",alias,critical")),
 		clean(sidecarWithChecks("standalone", failed)),
-		clean(sidecarWithChecks(webSidecar, failed, webSidecar+",tcp,critical")),
-		clean(sidecarWithChecks(webSidecar, failed, ",ttl,critical")),
-	}
-}
-
-func missingAliasCases() []noteCase {
-	return []noteCase{
-		applies(sidecarWithChecks(webSidecar), "c1/"+webSidecar),
-		clean(sidecarWithChecks(webSidecar, webSidecar+",alias,passing")),
+		clean(nil),
 	}
 }
 
@@ -44,6 +41,12 @@ func externalNodeCases() []noteCase {
 	return []noteCase{manual(fixture{"/v1/catalog/nodes": `[{"Node":"db-1"}]`}), clean(nil)}
 }
 
-func ttlCheckCases() []noteCase {
-	return []noteCase{manual(sidecarWithChecks(webSidecar, "web,ttl,passing")), clean(nil)}
+func sharedIDCases() []noteCase {
+	taken := fixture{"/v1/agent/services": `{"Consul":{}}`}
+	return []noteCase{
+		manual(sidecarWithChecks(webSidecar, "web,ttl,passing")),
+		applies(taken, `"consul" on the server "s1"`),
+		clean(taken.with(onClient())),
+		clean(fixture{"/v1/agent/services": `{"consul-ui":{}}`}),
+	}
 }

@@ -41,3 +41,11 @@ func intentionDefaultsDiffer(k *Cluster) ([]string, error) {
 	}
 	return found("servers that allow calls without an intention, while others deny them", allowing), cmp.Or(membersErr, err)
 }
+
+// ifOneOfSeveralServersDenies leaves the note to the operator, because a Consul server shows only its own settings.
+func ifOneOfSeveralServersDenies(k *Cluster) ([]string, error) {
+	if !k.running.ServerMode || k.intentionPolicy() != configentry.Deny {
+		return nil, nil
+	}
+	return ifSeveralServers(k)
+}

@@ -17,3 +17,15 @@ func intentionDefaultCases() []noteCase {
 		clean(nil),
 	}
 }
+
+func consulIntentionDefaultCases() []noteCase {
+	const denies = `"DefaultIntentionPolicy":"deny"`
+	twoServers := fixture{"/v1/agent/members": members("1", "1")}
+	return []noteCase{
+		manual(twoServers.with(fixture{debugConfig: denies})),
+		manual(twoServers.with(files(`default_intention_policy = "deny"`))),
+		clean(twoServers),
+		clean(twoServers.with(onClient(denies))),
+		clean(fixture{debugConfig: denies}),
+	}
+}

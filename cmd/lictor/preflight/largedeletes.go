@@ -6,8 +6,9 @@ import "lictor/internal/foundation/reason"
 func largeDeletesNote() Note {
 	return Note{ID: "large-deletes", Area: programs, When: Before, Risk: Refusal, applies: ifLargeStore,
 		Text: "If a program deletes more than 250,000 keys in one request, or more than 20,000 that have KV history, " +
-			"it may exceed [a limit](docs/reference/api.md#input-limits). So may purging or disabling more than 125,000 revisions. " +
-			"Make it delete or purge longer prefixes in separate requests."}
+			"it may exceed [a limit](docs/reference/api.md#input-limits). " +
+			"So may a purge, or a change of the history's settings, that concerns more than 125,000 revisions. " +
+			"Make it use longer prefixes in separate requests."}
 }
 
 // ifLargeStore leaves a note to the operator if the datacenter has enough keys or revisions to exceed a limit on their removal.

@@ -48,7 +48,7 @@ func aclNotes() []Note {
 		{ID: "missing-claims", Area: acls, When: Before, Risk: Outage, applies: matchesClaims,
 			Text: "If a binding rule applies `matches` to a claim, logins without that claim lose the binding. " +
 				"To include them, add `or \"CLAIM\" not in value`."},
-		literalDeniesNote(),
+		literalDeniesNote(), hiddenSecretsNote(), serviceIdentitiesNote(),
 		{ID: "auth-method-secrets", Area: acls, When: After, Risk: Harmless, applies: ifAuthMethods,
 			Text: "If Terraform manages auth methods, run its plans with `acl:write`. Other tokens read their secrets as `<hidden>`."},
 	}
@@ -62,10 +62,7 @@ func healthNotes() []Note {
 		{ID: "disabled-scripts", Area: health, When: Before, Risk: Outage, applies: inFiles(storesDisabledScripts),
 			Text: "If a script check was registered through the API and the files lack `enable_script_checks`, start Lictor with `-enable-script-checks`, " +
 				"or the check turns critical. You can instead define it in a file under the same ID, or delete its file from `checks` in the data directory."},
-		sidecarAliasNote(),
-		storedSidecarsNote(),
-		{ID: "shared-ttl-id", Area: health, When: Before, Risk: Outage, applies: ifTTLChecks,
-			Text: "If several instances on an agent register one TTL check ID, give each its own, because all of them now fail when the heartbeats to that ID end."},
+		sidecarAliasNote(), sharedIDsNote(),
 		{ID: "checks-beside-services", Area: health, When: Before, Risk: Outage, applies: ifServices,
 			Text: "If a file for `services register` has checks outside its `service` block, remove the unwanted ones. The command now registers them."},
 		{ID: "node-check-id", Area: health, When: Before, Risk: Outage,
@@ -74,7 +71,10 @@ func healthNotes() []Note {
 }
 
 func meshNotes() []Note {
+	intentionDefault := intentionDefaultNote()
+	intentionDefault.applies = ifOneOfSeveralServersDenies
 	return []Note{
+		intentionDefault,
 		{ID: "servers-default-deny", Area: mesh, When: Before, Risk: Outage, Blocking: true, applies: clientsInheritDeny,
 			Text: "If the servers deny mesh traffic by default and a client agent does not repeat that setting, its Envoys now deny too. " +
 				"Give each call an intention, and end each list of permissions with one for `PathPrefix = \"/\"`. " +
@@ -124,15 +124,11 @@ func programNotes() []Note {
 			Text: "If a program relies on `?stale=false` or another false parameter to turn that option on, remove the value."},
 		{ID: "missing-keys", Area: programs, When: Before, Risk: WrongResult,
 			Text: "If a `?filter` must also return rows that lack the key to which it applies `matches`, add `or \"KEY\" not in MAP`."},
-		filterAppliesNote(),
-		catalogDatacenterNote(),
-		modifyIndexNote(),
+		ignoredConditionsNote(), repeatedKeysNote(),
 		{ID: "utf-8", Area: programs, When: Before, Risk: Refusal,
 			Text: "If transactions, config entries, intentions, auth methods, policies or files for `kv import` are in a legacy encoding, " +
 				"they are now refused. Convert them to UTF-8."},
-		{ID: "voter-turns", Area: programs, When: Before, Risk: Refusal,
-			Text: "If a script runs `leave` on a server, it now fails with 409 while the cluster " +
-				"[cannot spare that voter](docs/operations/upgrade.md#servers-take-turns). Make the script stop or try again, or add `-force`."},
+		voterTurnsNote(),
 		{ID: "other-datacenter", Area: programs, When: Before, Risk: Refusal,
 			Text: "If a script passes another `-datacenter` to a command that acts on one agent, such as `members` or `leave`, use `-http-addr` instead."},
 		{ID: "maint-arguments", Area: programs, When: Before, Risk: Refusal,
@@ -140,7 +136,7 @@ func programNotes() []Note {
 		{ID: "stray-words", Area: programs, When: Before, Risk: Refusal,
 			Text: "If a script writes `-FLAG false` in a command that makes a change, or names a server without `-id` in `operator raft transfer-leader`, " +
 				"the command now refuses it. Write `-FLAG=false` or `-id=ID`. For `join` and `reload`, put all flags before the arguments."},
-		httpsPortsNote(), redirectsNote(),
+		cliAddressNote(), browserHeadersNote(),
 		{ID: "http-ssl", Area: programs, When: Before, Risk: Refusal,
 			Text: "If `CONSUL_HTTP_SSL` has a value such as `yes` although the port is plain HTTP, commands now fail. Unset it."},
 		{ID: "lock-process-group", Area: programs, When: Before, Risk: Outage,

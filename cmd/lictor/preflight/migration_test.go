@@ -8,8 +8,8 @@ import (
 
 // migrationCases has the cases of each migration note, by its ID.
 func migrationCases() map[string][]noteCase {
-	all := agentCases()
-	all["sidecar-alias"], all["stored-sidecars"], all["shared-ttl-id"] = hiddenServiceCases(), missingAliasCases(), ttlCheckCases()
+	all := sharedCases()
+	maps.Copy(all, agentCases())
 	maps.Copy(all, aclCases())
 	maps.Copy(all, meshCases())
 	maps.Copy(all, programCases())
@@ -27,7 +27,6 @@ func agentCases() map[string][]noteCase {
 		"acl-enabled": {
 			unchecked(withoutACLs(looksClosed), "acl.enabled"), clean(withoutACLs(looksClosed).with(files(""))), clean(onClient(looksClosed)),
 		},
-		"prefix-patterns": prefixPatternCases(),
 		"line-ends": {
 			applies(files("# ACLs\racl { enabled = true }\n"), "agent.hcl"), unchecked(nil, "-config-dir"),
 			clean(files("# ACLs\r\nacl { enabled = true }\r\n")), clean(files("# one\r# two\r\nacl { enabled = true }")),
@@ -172,7 +171,8 @@ func meshCases() map[string][]noteCase {
 	}
 	withProxies := []noteCase{manual(sidecars("")), clean(nil)}
 	return map[string][]noteCase{
-		"servers-default-deny": inheritedDenyCases(),
+		"servers-default-deny":     inheritedDenyCases(),
+		"server-intention-default": consulIntentionDefaultCases(),
 		"allow-lists": {
 			applies(open.with(intentions("web api "+publicOnly, "* * "+deny)), webToAPI), clean(open.with(intentions("web api " + publicOnly))),
 			clean(open.with(intentions("web api "+closedList, "* * "+deny))), clean(open.with(intentions("web api "+openList, "* * "+deny))),
@@ -198,7 +198,6 @@ func programCases() map[string][]noteCase {
 	services := func(list string) fixture { return fixture{"/v1/catalog/services": list} }
 	return map[string][]noteCase{
 		"doubled-slash":          {manual(keys(`["a"]`)), clean(nil)},
-		"large-deletes":          largeDeleteCases(),
 		"exported-names":         {applies(keys(`["a", "b\ufffd"]`), `["b`), clean(keys(`["a", "ü"]`))},
 		"checks-beside-services": {manual(services(`{"web":[]}`)), clean(services(`{"consul":[]}`))},
 	}

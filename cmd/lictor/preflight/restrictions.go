@@ -12,33 +12,20 @@ import (
 	"lictor/internal/mesh/configentry"
 )
 
-// These notes are about restrictions that are written like a pattern, and about where a token goes. Both lists have them.
+// These notes are about restrictions that are written like a pattern. Both lists have them.
 
 func literalDeniesNote() Note {
 	return Note{ID: "literal-denies", Area: acls, When: Before, Risk: Exposure, Blocking: true, applies: hasLiteralRestrictions,
 		Text: "If a deny of a policy or an intention, or a `read` below a wider `write`, looks like a pattern but stays literal, it may protect nothing. " +
-			"The same holds for a deny of a header value with white space around it. " +
-			"Rewrite the rule as the check says. It stays stored, but other changes to that policy's rules, and new rules of this kind, are refused."}
+			"Rewrite the rule as the check says. Until then, the servers refuse other changes to that policy's rules, and `apply -validate` refuses its file."}
 }
 
 func prefixPatternsNote() Note {
 	return Note{ID: "prefix-patterns", Area: agents, When: Before, Risk: Exposure, Blocking: true, applies: configuresPatterns,
 		Text: "If a blocked endpoint, an exclusion of `kv_replication` or a rule of `prefix_filter` ends in `*`, it now covers that prefix. " +
 			"So does a blocked endpoint without its first slash. " +
-			"The agent does not start with any other `*` in an endpoint or exclusion, " +
-			"or with a pattern, or white space around a header value, in the deny of a bootstrap intention. " +
+			"With any other pattern in an endpoint, an exclusion or a deny of a server's bootstrap intentions, the agent does not start. " +
 			"Write the prefixes, and **delete the copies of keys that were meant to be excluded,** because they stay."}
-}
-
-func httpsPortsNote() Note {
-	return Note{ID: "https-ports", Area: programs, When: Before, Risk: Refusal,
-		Text: "If the CLI or `lictor-k8s` uses plain HTTP on port 443, or on 8443 or 8501 while it has a TLS setting such as `CONSUL_CACERT` or the CA of an enrolled host, " +
-			"put `http://` before the address. Do the same for a plaintext `-grpc-addr` on port 443, or on 8503 with a CA."}
-}
-
-func redirectsNote() Note {
-	return Note{ID: "redirects", Area: programs, When: Before, Risk: Refusal,
-		Text: "If a proxy redirects the CLI to another host, or from HTTPS to HTTP, use the final address. Requests with a token no longer follow such a redirect."}
 }
 
 func hasLiteralRestrictions(k *Cluster) ([]string, error) {
@@ -98,8 +85,25 @@ func configuresPatterns(k *Cluster) ([]string, error) {
 		return found(subject, k.Files.Config.WidenedPrefixes()), nil
 	}
 	self, err := Get[struct{ DebugConfig prefixSettings }](k, apiclient.SelfPath, nil)
-	settings := &self.DebugConfig
-	return append(found(subject, settings.patterns()), literalDenies("the bootstrap intentions", settings.ConfigEntryBootstrap)...), err
+	triggers := found(subject, self.DebugConfig.patterns())
+	if k.running.ServerMode { // a client agent ignores those entries
+		triggers = append(triggers, literalDenies("the bootstrap intentions", self.DebugConfig.ConfigEntryBootstrap)...)
+	}
+	return triggers, err
+}
+
+// hasLiteralRestrictionsOrHistory does not block on a prefix of KV history alone, because keys can have such names.
+func hasLiteralRestrictionsOrHistory(k *Cluster) ([]string, error) {
+	restrictions, restrictionsErr := hasLiteralRestrictions(k)
+	prefixes, err := hasHistoryPatterns(k)
+	err = cmp.Or(restrictionsErr, err)
+	switch {
+	case len(restrictions) > 0:
+		return append(restrictions, prefixes...), err
+	case err != nil || len(prefixes) == 0:
+		return nil, err
+	}
+	return prefixes, errUndecided
 }
 
 func hasHistoryPatterns(k *Cluster) ([]string, error) {
@@ -115,9 +119,6 @@ func hasHistoryPatterns(k *Cluster) ([]string, error) {
 	}
 	return found("prefixes of KV history", prefixes), err
 }
-
-// ifWatchesNeedTokens cannot see the watches of other agents, or any agent's environment.
-func ifWatchesNeedTokens(k *Cluster) ([]string, error) { return ifUsed(k.hasACLs, nil) }
 
 func ifKubernetesSync(k *Cluster) ([]string, error) {
 	nodes, err := Get[[]struct{ Node string }](k, "/v1/catalog/nodes", url.Values{"node-meta": {"external-source:kubernetes"}})

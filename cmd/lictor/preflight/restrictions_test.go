@@ -17,22 +17,27 @@ func denyOfPrefix(path string) string {
 
 func prefixPatternCases() []noteCase {
 	running := func(fields string) fixture { return fixture{debugConfig: fields} }
+	bootstrap := `"ConfigEntryBootstrap":[{"Kind":"service-intentions",` + denyOfPrefix("/admin/*") + `}]`
 	blocked := running(`"HTTPBlockEndpoints":["/v1/kv/a/*","/v1/kv/*/b","v1/acl","/v1/txn"]`)
 	return []noteCase{
 		applies(blocked, `["/v1/kv/*/b" "/v1/kv/a/*" "v1/acl"]`),
 		applies(running(`"KVReplication":[{"Prefixes":[{"Exclude":["a/*.pem","a/b/"]}]}]`), `["a/*.pem"]`),
 		applies(running(`"Telemetry":{"BlockedPrefixes":["consul.raft.*"]}`), `["consul.raft.*"]`),
-		applies(running(`"ConfigEntryBootstrap":[{"Kind":"service-intentions",`+denyOfPrefix("/admin/*")+`}]`), `the bootstrap intentions of "api"`),
+		applies(running(bootstrap), `the bootstrap intentions of "api"`),
 		applies(files(`http_config { block_endpoints = ["/v1/kv/a/*"] }`), `["/v1/kv/a/*"]`),
+		clean(onClient(bootstrap)),
 		clean(blocked.with(files(`http_config { block_endpoints = ["/v1/kv/a/"] }`))),
 		clean(nil),
 	}
 }
 
 func historyPatternCases() []noteCase {
+	pattern := fixture{"/v1/kv-history/settings": `[{"Prefix":"app/*"},{"Prefix":"db/"}]`}
 	return []noteCase{
-		applies(fixture{"/v1/kv-history/settings": `[{"Prefix":"app/*"},{"Prefix":"db/"}]`}, `["app/*"]`),
-		applies(fixture{"/v1/kv-history/settings": `[{"Prefix":"/"},{"Prefix":""}]`}, `["/"]`),
+		warns(pattern, `["app/*"]`),
+		warns(fixture{"/v1/kv-history/settings": `[{"Prefix":"/"},{"Prefix":""}]`}, `["/"]`),
+		applies(pattern.with(entry("service-intentions", denyOfPrefix("/admin/*"))), `["app/*"]`),
+		unchecked(pattern.with(onClient()), "send the command to a server"),
 		clean(fixture{"/v1/kv-history/settings": `[{"Prefix":"app/"}]`}),
 	}
 }
