@@ -1,6 +1,9 @@
 package preflight
 
-import "lictor/internal/foundation/reason"
+import (
+	"lictor/internal/apiclient"
+	"lictor/internal/foundation/reason"
+)
 
 // largeDeletesNote is a step of both an upgrade and a migration.
 func largeDeletesNote() Note {
@@ -17,7 +20,7 @@ func ifLargeStore(k *Cluster) ([]string, error) {
 	settings, err := Get[[]struct {
 		Usage struct{ Bytes, HeldBytes int64 }
 	}](k, "/v1/kv-history/settings", nil)
-	if reason.Is(err, reason.NeedsLictor) { // the servers run Consul
+	if apiclient.NotFound(err) || reason.Is(err, reason.NeedsLictor) { // the agent or its servers run Consul
 		err = nil
 	}
 	var bytes int64
