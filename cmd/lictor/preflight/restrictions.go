@@ -106,14 +106,20 @@ func hasLiteralRestrictionsOrHistory(k *Cluster) ([]string, error) {
 	return prefixes, errUndecided
 }
 
+// hasHistoryPatterns skips a prefix whose corrected form has history, because the CLI cannot disable one that starts with a slash.
 func hasHistoryPatterns(k *Cluster) ([]string, error) {
 	settings, err := Get[[]struct{ Prefix string }](k, "/v1/kv-history/settings", nil)
 	if reason.Is(err, reason.NeedsLictor) { // the servers run Consul
 		return nil, nil
 	}
+	enabled := map[string]bool{}
+	for _, s := range settings {
+		enabled[s.Prefix] = true
+	}
 	var prefixes []string
 	for _, s := range settings {
-		if strings.HasPrefix(s.Prefix, "/") || strings.HasSuffix(s.Prefix, "*") {
+		corrected := strings.TrimRight(strings.TrimLeft(s.Prefix, "/"), "*")
+		if !enabled[corrected] {
 			prefixes = append(prefixes, s.Prefix)
 		}
 	}

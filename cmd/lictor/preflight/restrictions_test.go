@@ -35,7 +35,8 @@ func historyPatternCases() []noteCase {
 	pattern := fixture{"/v1/kv-history/settings": `[{"Prefix":"app/*"},{"Prefix":"db/"}]`}
 	return []noteCase{
 		warns(pattern, `["app/*"]`),
-		warns(fixture{"/v1/kv-history/settings": `[{"Prefix":"/"},{"Prefix":""}]`}, `["/"]`),
+		warns(fixture{"/v1/kv-history/settings": `[{"Prefix":"/"},{"Prefix":"db/"}]`}, `["/"]`),
+		clean(fixture{"/v1/kv-history/settings": `[{"Prefix":"/"},{"Prefix":""},{"Prefix":"app/*"},{"Prefix":"app/"}]`}),
 		applies(pattern.with(entry("service-intentions", denyOfPrefix("/admin/*"))), `["app/*"]`),
 		unchecked(pattern.with(onClient()), "send the command to a server"),
 		clean(fixture{"/v1/kv-history/settings": `[{"Prefix":"app/"}]`}),
