@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -65,11 +66,17 @@ func (w *ExternalWrites) SetCheck(node string, c *Check) {
 	}
 	old, separate := w.check(node, id), DisplacedCheckID(id, c.ServiceID, isForeign)
 	isOwn := old != nil && !isForeign(id)
-	isProtected := old != nil && old.ServiceID != "" && isNetworkCheck(old)
+	isProtected := old != nil && old.ServiceID != "" && isNetworkCheck(old) && !onlyOmitsServiceID(c, old)
 	if !isOwn && (isProtected || w.check(node, separate) != nil) {
 		c.CheckID = separate
 	}
 	w.KeepCheck(node, c)
+}
+
+// onlyOmitsServiceID reports whether c is a write to old that names neither an instance nor another target, such as a new status.
+// As a separate check of the node, it would affect every instance there, and registering old again would not replace it.
+func onlyOmitsServiceID(c, old *Check) bool {
+	return c.ServiceID == "" && (!isNetworkCheck(c) || reflect.DeepEqual(c.Definition, old.Definition))
 }
 
 // KeepCheck notes a check that is written under its own ID, as by a check-and-set, which names the row that it replaces.

@@ -90,6 +90,29 @@ func TestSeparatedExternalCheckIsStable(t *testing.T) {
 	}
 }
 
+// A separate check of the node would keep all its services out of discovery, because no later registration replaces it.
+func TestStatusWithoutServiceIDAddsNoNodeCheck(t *testing.T) {
+	postgres := external("postgres", probeOf("postgres", "tcp"))
+	for name, definition := range map[string]CheckTarget{"only the status": {}, "with its definition": postgres.Checks[0].Definition} {
+		t.Run(name, func(t *testing.T) {
+			s := newExternalStore(t, true)
+			s.register(postgres)
+			s.register(Register{Node: "n", SkipNodeUpdate: true, Check: &Check{CheckID: "tcp", Status: Critical, Definition: definition}})
+			s.wantChecks("tcp=")
+			s.register(postgres)
+			s.wantChecks("tcp=postgres")
+		})
+	}
+}
+
+func TestStatusReachesASeparatedNodeCheck(t *testing.T) {
+	s := newExternalStore(t, true)
+	s.register(external("postgres", probeOf("postgres", "tcp")))
+	s.register(external("postgres", probeOf("", "tcp")))
+	s.register(Register{Node: "n", SkipNodeUpdate: true, Check: check("tcp", Passing, "")})
+	s.wantChecks("tcp=postgres tcp:node=")
+}
+
 func TestNodeWithRunningChecksStaysExternal(t *testing.T) {
 	type meta = map[string]string
 	probes := []*Check{probeOf("", "tcp")}

@@ -29,6 +29,7 @@ func TestTransactionStopsNoExternalCheck(t *testing.T) {
 	}{
 		"copied ID":        {[]string{b}, "true tcp:b=b tcp=a"},
 		"repeated":         {[]string{b, a, b}, "true tcp:b=b tcp=a"},
+		"only a status":    {[]string{`{"Check":{"Verb":"set","Check":{"Node":"ext","CheckID":"tcp","Status":"critical"}}}`}, "true tcp="},
 		"mark omitted":     {[]string{node("set", "")}, "true tcp=a"},
 		"unmarked":         {[]string{node("set", `"external-node":"false"`), b}, "false tcp=b"},
 		"instance deleted": {[]string{service("delete", "a"), b}, "true tcp=b"},
