@@ -123,7 +123,9 @@ func (r *fakeRegistry) DeregisterCheck(_ context.Context, id string) error {
 	return nil
 }
 
-func (r *fakeRegistry) UpdateCheck(_ context.Context, id, status, output string) error {
+func (r *fakeRegistry) AwaitHeartbeat(context.Context, string) {}
+
+func (r *fakeRegistry) RecordHeartbeat(id, status, output string) error {
 	r.calls = append(r.calls, strings.Join([]string{"update", id, status, output}, " "))
 	return nil
 }

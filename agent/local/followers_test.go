@@ -1,6 +1,7 @@
 package local
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -14,6 +15,12 @@ const beatTTL = 5 * time.Minute
 // beating returns a service with a TTL check.
 func beating(name, checkID string) *catalog.ServiceDefinition {
 	return &catalog.ServiceDefinition{Name: name, Check: &catalog.CheckDefinition{ID: checkID, TTL: catalog.Duration(beatTTL)}}
+}
+
+// UpdateCheck sends a heartbeat to one check, and waits for its sync.
+func (s *State) UpdateCheck(ctx context.Context, id, status, output string) error {
+	defer s.AwaitHeartbeat(ctx, id)
+	return s.RecordHeartbeat(id, status, output)
 }
 
 // beat sends a passing heartbeat as package registry does.

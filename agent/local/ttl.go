@@ -31,9 +31,18 @@ func (c *check) remainingTTL() time.Duration {
 	return max(time.Until(c.expires), time.Nanosecond)
 }
 
-// UpdateCheck sets the status and output of a TTL check and restarts its TTL. The caller repeats it for the check's Followers.
-func (s *ttlUpdater) UpdateCheck(ctx context.Context, id, status, output string) error {
-	defer s.progress.waitForSync(ctx, []key{{checkKind, id}})
+// AwaitHeartbeat waits until the check with this ID and its Followers are synced, for at most syncWaitTimeout in all.
+func (s *ttlUpdater) AwaitHeartbeat(ctx context.Context, id string) {
+	keys := []key{{checkKind, id}}
+	for _, follower := range s.Followers(id) {
+		keys = append(keys, key{checkKind, follower})
+	}
+	s.progress.waitForSync(ctx, keys)
+}
+
+// RecordHeartbeat sets the status and output of a TTL check and restarts its TTL. The caller repeats it for the check's Followers, and
+// then calls AwaitHeartbeat.
+func (s *ttlUpdater) RecordHeartbeat(id, status, output string) error {
 	path := s.persister.disk.statePath(id)
 	defer s.persister.locks.ttlFiles.lock(path)()
 	file, err := s.setTTL(id, status, output)

@@ -137,7 +137,7 @@ func (g *Guarded) DeregisterCheck(ctx context.Context, r Request, id string) err
 
 // UpdateCheck implements Registry. Spring Cloud Consul sent its heartbeats without a token until 2023.
 func (g *Guarded) UpdateCheck(ctx context.Context, r Request, h Heartbeat) error {
-	return g.Local.fanOut(h, func(h Heartbeat) error {
+	return g.Local.fanOut(ctx, h, func(h Heartbeat) error {
 		if h.Status != catalog.Passing {
 			if err := g.authorizeCheck(ctx, r.Token, h.CheckID); err != nil {
 				return err

@@ -49,8 +49,10 @@ type LocalChecks interface {
 	RegisterCheck(ctx context.Context, d *catalog.CheckDefinition, token string) error
 	// DeregisterCheck removes a check.
 	DeregisterCheck(ctx context.Context, id string) error
-	// UpdateCheck sets the status and output of a TTL check.
-	UpdateCheck(ctx context.Context, id, status, output string) error
+	// RecordHeartbeat sets the status and output of a TTL check.
+	RecordHeartbeat(id, status, output string) error
+	// AwaitHeartbeat waits a limited time until the catalog has the status of a check and of its Followers.
+	AwaitHeartbeat(ctx context.Context, id string)
 }
 
 // Local is the Registry of this agent's own services and checks. This agent authorizes its requests.
@@ -267,12 +269,12 @@ func (l *Local) DeregisterCheck(ctx context.Context, r Request, id string) error
 	return l.Checks.DeregisterCheck(ctx, id)
 }
 
-// UpdateCheck implements Registry.
-func (l *Local) UpdateCheck(ctx context.Context, r Request, h Heartbeat) error {
+// UpdateCheck implements Registry. It leaves the wait for the sync to fanOut.
+func (l *Local) UpdateCheck(_ context.Context, r Request, h Heartbeat) error {
 	if err := l.authorizeCheck(r, h.CheckID); err != nil {
 		return err
 	}
-	return l.Checks.UpdateCheck(ctx, h.CheckID, h.Status, h.Output)
+	return l.Checks.RecordHeartbeat(h.CheckID, h.Status, h.Output)
 }
 
 // authorizeCheck requires write access to an existing check.

@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -38,6 +39,28 @@ func TestHeartbeatsToASharedTTLCheckID(t *testing.T) {
 			send(http.StatusOK, web, "check/pass/beat", "web")
 			send(http.StatusOK, web, "service/deregister/web", "")
 			send(http.StatusNotFound, web, "check/pass/beat", "")
+		}
+	})
+}
+
+// A wait for each instance in turn would also delay the heartbeat of the next, whose TTL could end meanwhile.
+func TestHeartbeatToASharedIDWaitsForOneSync(t *testing.T) {
+	t.Parallel()
+	Run(t, 1, 1, "", func(c *Cluster) {
+		const instances = 6
+		server, client := c.Node("s1"), c.Node("c1")
+		for i := range instances {
+			client.putOK("/v1/agent/service/register", fmt.Sprintf(`{"Name": "web", "ID": "web-%d", "Check": {"CheckID": "beat", "TTL": "1h"}}`, i))
+		}
+		client.putOK("/v1/agent/check/pass/beat", "")
+		if got := strings.Count(server.Get("/v1/health/checks/web"), `"Status":"passing"`); got != instances {
+			c.Errorf("%d checks pass in the catalog when the heartbeat returns, want %d", got, instances)
+		}
+		c.Cut(client)
+		start := time.Now()
+		client.putOK("/v1/agent/check/fail/beat", "")
+		if took := time.Since(start); took > 2*time.Second {
+			c.Errorf("without a server, the heartbeat took %s, want at most 2s", took)
 		}
 	})
 }
