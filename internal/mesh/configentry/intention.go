@@ -220,8 +220,8 @@ func storedID(tx *state.Tx, id string) string {
 func findExact(tx *state.Tx, source, peer, destination string) (*Intention, error) {
 	e := Find(tx, ServiceIntentions, destination)
 	o := e.outline()
-	if o.err != nil {
-		return nil, o.err
+	if err := o.err(); err != nil {
+		return nil, err
 	}
 	return intentionAt(e, o.position(source, peer))
 }

@@ -100,9 +100,9 @@ func (c *ChangeIntention) find(tx *state.Tx, source *Source) (*Entry, int, error
 	}
 	e := Find(tx, ServiceIntentions, c.Destination)
 	o := e.outline()
-	switch {
-	case o.err != nil:
-		return nil, 0, o.err
+	switch err := o.err(); {
+	case err != nil:
+		return nil, 0, err
 	case c.Verb != CreateIntention:
 		return e, o.position(source.Name, source.Peer), nil
 	case o.positionOfID("") >= 0:

@@ -3,6 +3,7 @@ package configentry
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strings"
 )
@@ -15,7 +16,15 @@ type outline struct {
 	byName  []int           // the positions in sources, sorted by name, peer and position
 	common  string          // the content without its sources, as JSON; empty if there is nothing else
 	hasL7   bool            // some source has Permissions
-	err     error           // why the text does not decode
+	failure string          // why the text does not decode; an interface here would make snapshots sort the fields of every entry
+}
+
+// err returns the reason why the text does not decode, or nil.
+func (o outline) err() error {
+	if o.failure == "" {
+		return nil
+	}
+	return errors.New(o.failure)
 }
 
 // A sourceOutline has the fields by which a source is found and indexed.
@@ -53,7 +62,7 @@ func (e *Entry) outline() outline {
 	}
 	c, err := e.Content()
 	if err != nil {
-		return outline{text: e.Text, err: err}
+		return outline{text: e.Text, failure: err.Error()}
 	}
 	return newOutline(e.Text, c.(*Intentions))
 }
@@ -128,8 +137,8 @@ func (o outline) positionOfID(id string) int {
 
 // decode returns the entry's content with only the sources at these positions. The caller owns the result.
 func (o outline) decode(positions []int) (*Intentions, error) {
-	if o.err != nil {
-		return nil, o.err
+	if err := o.err(); err != nil {
+		return nil, err
 	}
 	content := new(Intentions)
 	if o.common != "" {

@@ -190,6 +190,23 @@ func TestCopyWithNewTextHasItsOwnOutline(t *testing.T) {
 	}
 }
 
+// A snapshot sorts the fields of any row whose type reaches a map or an interface, even through a field that is not encoded.
+func TestOutlineDoesNotChangeSnapshots(t *testing.T) {
+	s := newService(t)
+	s.mustWrite(t, `{"Kind":"service-intentions","Name":"db","Sources":[{"Name":"web","Action":"allow"}]}`)
+	row, err := Find(s.Log.DB().Read(), ServiceIntentions, "db").MarshalMsg(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var snapshot bytes.Buffer
+	if _, err := s.Log.DB().Snapshot().WriteTo(&snapshot); err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Contains(snapshot.Bytes(), row) {
+		t.Errorf("the snapshot %q lacks the row %q", snapshot.Bytes(), row)
+	}
+}
+
 func TestOneIntentionCostsTheSameAmongManySources(t *testing.T) {
 	allocations := func(sources int) float64 {
 		s, content := newService(t), &Intentions{}
