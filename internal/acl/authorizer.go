@@ -50,7 +50,9 @@ func NewPolicySetWith(policies []PolicySource, d Defaults, find func(text string
 		all = append(all, rules...)
 	}
 	set := newPolicySet(all, d, id)
-	set.texts = texts
+	if len(texts) > 1 { // a change of a set's only policy leaves nothing to reuse
+		set.texts = texts
+	}
 	return set
 }
 

@@ -121,6 +121,19 @@ func TestPolicyChangeParsesOnlyThatPolicy(t *testing.T) {
 	runtime.KeepAlive(h)
 }
 
+func TestSetOfOnePolicyRetainsNoParsedRules(t *testing.T) {
+	var sets policySets
+	rules := keyRule("a", "read")
+	text := sets.ruleText(rules)
+	set := sets.compile([]*Policy{{Rules: rules}}, acl.Defaults{})
+	if !isFreed(weak.Make(text)) {
+		t.Error("the parsed rules are retained beside the compiled ones")
+	}
+	if !set.Allow(acl.Key, "a", acl.Read) {
+		t.Error("the set has lost its rule")
+	}
+}
+
 // isFreed collects repeatedly, because a goroutine that is about to exit may still refer to the set.
 func isFreed[T any](set weak.Pointer[T]) bool {
 	for i := 0; i < 100 && set.Value() != nil; i++ {
