@@ -90,6 +90,9 @@ func (s *Scheduler) reportAlias(e *entry, r result) {
 	}
 }
 
+// Status returns the status that the alias check has in the given state.
+func (q AliasQuery) Status(state AliasState) string { return q.aggregate(state).status }
+
 // aggregate returns the worst status of the aliased checks.
 func (q AliasQuery) aggregate(state AliasState) result {
 	if !state.Found {

@@ -24,13 +24,18 @@ func (s aliasSource) Aliased(ctx context.Context, q health.AliasQuery) (health.A
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.localHealth(q), nil
+}
+
+// localHealth returns the health of this node or of one of its services. The caller holds mu.
+func (s aliasSource) localHealth(q health.AliasQuery) health.AliasState {
 	if q.Service == "" {
-		return s.nodeHealth(), nil
+		return s.nodeHealth()
 	}
 	state := health.AliasState{Node: s.Node.Node, Changed: s.table.watchChecks(q.Service)}
 	e := s.table.service(q.Service)
 	if e == nil {
-		return state, nil
+		return state
 	}
 	walk := aliasWalk{table: s.table, target: q.Service}
 	if own := s.table.check(q.Check); own != nil {
@@ -42,7 +47,7 @@ func (s aliasSource) Aliased(ctx context.Context, q health.AliasQuery) (health.A
 	}
 	state.Found, state.Checks = true, walk.rows
 	state.Checks = append(state.Checks, s.table.aliasedNodeChecks()...)
-	return state, nil
+	return state
 }
 
 // nodeHealth returns the health of this node, whose serfHealth always passes. The caller holds mu.

@@ -106,7 +106,9 @@ func (b *fixture) wantRecordedRows() {
 	sidecar.TaggedAddresses, sidecar.Proxy.Config, sidecar.Proxy.MeshGateway.Mode = nil, nil, ""
 	sidecar.Proxy.Upstreams[0].Config, sidecar.Proxy.Upstreams[0].MeshGateway.Mode = nil, ""
 	for _, c := range want.Checks {
-		if c.Type != catalog.TypeTTL { // has not run yet
+		if c.Type == catalog.TypeAlias { // has its target's status, but has not run yet
+			c.Output = ""
+		} else if c.Type != catalog.TypeTTL { // has not run yet
 			c.Status, c.Output = catalog.Critical, ""
 		}
 		if b.persister.disk.md5Names { // not in Consul 1.7

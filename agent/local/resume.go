@@ -104,6 +104,7 @@ func (l loader) finishStartup() error {
 	for _, id := range sortedKeys(l.Checks()) {
 		l.mu.Lock()
 		c := l.table.check(id)
+		l.deriveAliasStatus(c)
 		err := l.supervisor.runCheck(c, remaining[id])
 		if err != nil && c.source == API {
 			l.markCannotRun(c, err)
@@ -116,6 +117,16 @@ func (l loader) finishStartup() error {
 		}
 	}
 	return nil
+}
+
+// deriveAliasStatus gives a local alias without a retained status that of its target. The first sync can precede the alias's first
+// result, and would take a healthy instance out of discovery. The check's row is not shared yet, and the caller holds mu.
+func (l loader) deriveAliasStatus(c *check) {
+	if !l.table.isLocalAlias(c) || c.resumed.Retained || c.cannotRun {
+		return
+	}
+	q := health.AliasQuery{Service: c.def.AliasService, Check: c.row.CheckID}
+	c.row.Status = q.Status(aliasSource{l.inventory}.localHealth(q))
 }
 
 // resumeFromCatalog completes the restored state before the first sync, which would otherwise remove check output, proxy defaults

@@ -289,3 +289,17 @@ func TestSameBootWithoutBootID(t *testing.T) {
 		}
 	}
 }
+
+// The fake runner never reports, like one that the first sync overtakes.
+func TestNewAliasHasItsStatusBeforeTheFirstSync(t *testing.T) {
+	for _, status := range []string{catalog.Passing, catalog.Warning, catalog.Critical} {
+		web := meshService("web", &catalog.CheckDefinition{TTL: catalog.Duration(time.Hour), Status: status})
+		web.Connect.SidecarService.Check = ttl(time.Hour)
+		define := func(c *Config) { c.Definitions.Services = []*catalog.ServiceDefinition{web} }
+		running(t, define, func(b *fixture) {
+			if got := b.mem.check("service:web-sidecar-proxy:alias").Status; got != status {
+				t.Errorf("the catalog has the alias of a %s service as %s", status, got)
+			}
+		})
+	}
+}
