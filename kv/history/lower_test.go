@@ -9,7 +9,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"lictor/internal/acl"
@@ -137,6 +139,20 @@ func (l *countingLog) Apply(_ context.Context, c state.Command) (any, error) {
 	return true, nil
 }
 
+// largeHistory returns a replica with history for app/, whose keys have the given number of revisions.
+func largeHistory(t *testing.T, keys, versions int) *replica {
+	r := newReplica(t)
+	r.apply(enable("app/", 20, 1<<30))
+	for version := range versions {
+		var writes []state.Command
+		for i := range keys {
+			writes = append(writes, put(fmt.Sprint("app/", i), fmt.Sprint(version)))
+		}
+		r.apply(writes...)
+	}
+	return r
+}
+
 func TestLargeHistoryIsLoweredInSeveralEntries(t *testing.T) {
 	const keys, versions = 4000, 6
 	for _, c := range []struct {
@@ -146,15 +162,7 @@ func TestLargeHistoryIsLoweredInSeveralEntries(t *testing.T) {
 		{setting("app/", 2, "", 0), setting("app/", 2, "1h", 1<<30), 2 * keys},
 		{setting("app/", 0, "", 1024), setting("app/", 20, "1h", 1024), 3},
 	} {
-		r := newReplica(t)
-		r.apply(enable("app/", 20, 1<<30))
-		for version := range versions {
-			var writes []state.Command
-			for i := range keys {
-				writes = append(writes, put(fmt.Sprint("app/", i), fmt.Sprint(version)))
-			}
-			r.apply(writes...)
-		}
+		r := largeHistory(t, keys, versions)
 		log := &countingLog{replica: r, maxEntries: 1}
 		s := &Service{Log: log, RequireFeature: func(context.Context, string) error { return nil }}
 		if _, err := s.Enable(t.Context(), acl.AllowAll(), &c.request); !errors.Is(err, errLogFailed) {
@@ -172,4 +180,25 @@ func TestLargeHistoryIsLoweredInSeveralEntries(t *testing.T) {
 			t.Errorf("%+v: the entries removed %v revisions, want at most %d each", c.request, log.removed, lowerBatch)
 		}
 	}
+}
+
+func TestDisableDuringALoweringIsNotUndone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := largeHistory(t, 1000, 14)
+		s := &Service{Log: slowLog{r}, RequireFeature: func(context.Context, string) error { return nil }}
+		var lowering sync.WaitGroup
+		lowering.Go(func() {
+			if _, err := s.Enable(t.Context(), acl.AllowAll(), &revision.Setting{Prefix: "app/", MaxRevisions: 2}); err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(time.Second / 2) // the first step is in flight
+		if _, err := s.Disable(t.Context(), acl.AllowAll(), &Disable{Prefix: "app/"}); err != nil {
+			t.Error(err)
+		}
+		lowering.Wait()
+		if left := revision.SettingAt(r.DB().Read(), "app/"); left != nil {
+			t.Errorf("history was disabled, but has the setting %+v", *left)
+		}
+	})
 }
