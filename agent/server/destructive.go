@@ -123,12 +123,9 @@ func (d *destructiveLog) disableHistory(ctx context.Context, az acl.Authorizer, 
 
 // enableHistory serves history.EnableMethod, which evicts revisions if it lowers a limit.
 func (d *destructiveLog) enableHistory(ctx context.Context, az acl.Authorizer, s *revision.Setting) (bool, error) {
-	before := d.db.ReadUnwatched()
-	done, err := d.services.kvHistory.Enable(ctx, az, s)
-	if revision.SettingAt(before, s.Prefix) != revision.SettingAt(d.db.ReadUnwatched(), s.Prefix) { // a failed request may have taken some steps
-		d.record(callerOf(ctx, az), "lowered the limits of KV history", d.lostRevisions(before, s.Prefix), "prefix", s.Prefix)
-	}
-	return done, err
+	removed, err := d.services.kvHistory.Enable(ctx, az, s)
+	d.record(callerOf(ctx, az), "lowered the limits of KV history", removed, "prefix", s.Prefix) // a failed request may have taken some steps
+	return err == nil, err
 }
 
 // lostRevisions returns by how much the number of revisions under a prefix has fallen.

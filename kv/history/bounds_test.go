@@ -237,6 +237,9 @@ func (l replicaLog) Apply(_ context.Context, c state.Command) (any, error) {
 	if _, restores := c.(*Restore); restores {
 		return Restored{}, l.try(c)
 	}
+	if _, enables := c.(*Enable); enables {
+		return l.apply(c), nil
+	}
 	return true, l.try(c)
 }
 

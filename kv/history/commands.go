@@ -15,10 +15,9 @@ type Enable struct {
 	Time    int64 // Unix nanoseconds
 }
 
-// Apply returns true.
+// Apply returns the number of removed revisions.
 func (c *Enable) Apply(tx *state.Tx) (any, error) {
-	c.Setting.Enable(tx, c.Time)
-	return true, nil
+	return c.Setting.Enable(tx, c.Time), nil
 }
 
 // StartUndo makes all settings follow the retention rules of UndoFeature.

@@ -34,18 +34,20 @@ func newReplica(t *testing.T) *replica {
 	return &replica{Local: log, t: t, now: 1e18}
 }
 
-// apply runs the commands as one log entry, like a transaction.
-func (r *replica) apply(commands ...state.Command) {
+// apply runs the commands as one log entry, like a transaction, and returns the result of the last one.
+func (r *replica) apply(commands ...state.Command) (result any) {
 	r.t.Helper()
 	r.index++
 	tx := r.DB().Write(r.index)
 	defer tx.Commit()
 	tx.SetOrigin(state.Origin{Time: r.now})
 	for _, c := range commands {
-		if _, err := c.Apply(tx); err != nil {
+		var err error
+		if result, err = c.Apply(tx); err != nil {
 			r.t.Fatal(err)
 		}
 	}
+	return result
 }
 
 func (r *replica) snapshot() []byte {

@@ -134,9 +134,9 @@ func (l *countingLog) Apply(_ context.Context, c state.Command) (any, error) {
 		return nil, errLogFailed
 	}
 	before := revision.Count(l.DB().Read(), "")
-	l.apply(c)
+	result := l.apply(c)
 	l.removed = append(l.removed, before-revision.Count(l.DB().Read(), ""))
-	return true, nil
+	return result, nil
 }
 
 // largeHistory returns a replica with history for app/, whose keys have the given number of revisions.
@@ -165,12 +165,17 @@ func TestLargeHistoryIsLoweredInSeveralEntries(t *testing.T) {
 		r := largeHistory(t, keys, versions)
 		log := &countingLog{replica: r, maxEntries: 1}
 		s := &Service{Log: log, RequireFeature: func(context.Context, string) error { return nil }}
-		if _, err := s.Enable(t.Context(), acl.AllowAll(), &c.request); !errors.Is(err, errLogFailed) {
+		first, err := s.Enable(t.Context(), acl.AllowAll(), &c.request)
+		if !errors.Is(err, errLogFailed) {
 			t.Fatalf("%+v: got %v after the first entry, want the log's error", c.request, err)
 		}
 		log.maxEntries = 10
-		if _, err := s.Enable(t.Context(), acl.AllowAll(), &c.request); err != nil {
+		rest, err := s.Enable(t.Context(), acl.AllowAll(), &c.request)
+		if err != nil {
 			t.Fatalf("%+v, repeated: %v", c.request, err)
+		}
+		if first != log.removed[0] || first+rest != keys*versions-c.left {
+			t.Errorf("%+v: the requests report %d and %d removed revisions, but their entries removed %v", c.request, first, rest, log.removed)
 		}
 		tx := r.DB().Read()
 		if got, left := *revision.SettingAt(tx, "app/"), revision.Count(tx, ""); got != c.want || left != c.left {

@@ -18,8 +18,7 @@ type slowLog struct{ *replica }
 
 func (l slowLog) Apply(_ context.Context, c state.Command) (any, error) {
 	time.Sleep(time.Second)
-	l.apply(c)
-	return true, nil
+	return l.apply(c), nil
 }
 
 func enabler(t *testing.T, r *replica) func(revision.Setting) {

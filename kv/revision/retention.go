@@ -103,8 +103,9 @@ func SetOp(tx *state.Tx, key, op string) {
 	}
 }
 
-// Enable stores a setting, takes over the revisions to which it now applies and enforces its count and size limits.
-func (s *Setting) Enable(tx *state.Tx, now int64) {
+// Enable stores a setting, takes over the revisions to which it now applies and enforces its count and size limits. It returns
+// the number of revisions that those remove.
+func (s *Setting) Enable(tx *state.Tx, now int64) (removed int) {
 	if SettingAt(tx, s.Prefix) == nil {
 		u := &usage{Prefix: s.Prefix, Enabled: now, Bounded: Bounded(tx)}
 		if parent := SettingFor(tx, s.Prefix); parent != nil {
@@ -126,6 +127,7 @@ func (s *Setting) Enable(tx *state.Tx, now int64) {
 	}
 	w.limitBytes()
 	all.save()
+	return w.removed
 }
 
 // takeOver moves the records of the open key from the setting of a shorter prefix.

@@ -14,6 +14,7 @@ type writer struct {
 	tx      *state.Tx
 	used    usage
 	changed bool      // a record has been written or removed
+	removed int       // the number of removed records
 	time    string    // see formatNow
 	stored  []*record // of the open key, oldest first, as the table has them
 	edited  []*record // what flush replaces them with
@@ -110,6 +111,7 @@ func (w *writer) removeFunc(matches func(*record) bool) int {
 // countRemoval stops counting a record, and notes what a rollback can no longer know.
 func (w *writer) countRemoval(r *record) {
 	w.count(r, -1)
+	w.removed++
 	u := &w.used
 	if u.Started == nil {
 		return

@@ -54,3 +54,29 @@ func TestLossOfKVHistoryIsLogged(t *testing.T) {
 		}
 	})
 }
+
+func TestLoweringIsNotLoggedForAConcurrentRequest(t *testing.T) {
+	t.Parallel()
+	runWithDeployToken(t, func(c *Cluster, accessor, withToken string) {
+		n := c.Leader()
+		n.putOK("/v1/kv-history/settings/app/", "")
+		for i := range 5 {
+			n.putOK("/v1/kv/app/a", fmt.Sprint(i))
+		}
+		var requests sync.WaitGroup
+		for i := range 9 {
+			query, limit := "", 1 // refused, after waiting for earlier requests
+			if i == 4 {
+				query, limit = withToken, 2
+			}
+			requests.Go(func() {
+				n.Request("PUT", "/v1/kv-history/settings/app/?"+query, fmt.Sprintf(`{"MaxRevisions": %d}`, limit))
+			})
+		}
+		requests.Wait()
+		got := regexp.MustCompile(`lowered the limits of KV history: .* accessor=\S+`).FindAllString(n.log.String(), -1)
+		if want := "lowered the limits of KV history: prefix=app/ count=3 accessor=" + accessor; len(got) != 1 || got[0] != want {
+			t.Errorf("the leader logged %q, want only %q", got, want)
+		}
+	})
+}
