@@ -3,6 +3,7 @@ package kv
 import (
 	"context"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 
@@ -75,12 +76,20 @@ func (l *DeleteLimiter) AdmitRevisions(ctx context.Context, az acl.Authorizer, c
 	}
 	return l.admit(ctx, az, func(tx *state.Tx) (int, error) {
 		n := count(tx)
-		if n*revisionWeight > l.maxSize {
+		if n > l.RevisionLimit() {
 			return 0, rpc.Errorf(rpc.Invalid, "Cannot remove %d revisions at once: the limit is %d. "+
-				"First purge longer prefixes, each with 'lictor kv purge -recurse PREFIX'", n, l.maxSize/revisionWeight)
+				"First purge longer prefixes, each with 'lictor kv purge -recurse PREFIX'", n, l.RevisionLimit())
 		}
 		return n * revisionWeight, nil
 	})
+}
+
+// RevisionLimit returns how many revisions one command may remove.
+func (l *DeleteLimiter) RevisionLimit() int {
+	if l == nil {
+		return math.MaxInt
+	}
+	return l.maxSize / revisionWeight
 }
 
 func (l *DeleteLimiter) admit(ctx context.Context, az acl.Authorizer, sizeOf func(*state.Tx) (int, error)) (done func(), err error) {

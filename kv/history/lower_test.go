@@ -97,7 +97,7 @@ func TestLowerLimitsMatchAModel(t *testing.T) {
 			r := randomHistory(t, seed)
 			want := modelOf(r.DB().Read())
 			want.limit(lower, "a/b/")
-			steps := lower.Steps(r.DB().Read(), batch)
+			steps := lower.Plan(r.DB().Read(), batch).Steps
 			stepped += len(steps)
 			for _, step := range append(steps, lower) {
 				r.apply(&Enable{Setting: step})

@@ -6,23 +6,50 @@ import (
 	"lictor/internal/state"
 )
 
-// stepShare is the reciprocal of the share of a large history that one step removes. Every Enable reads all revisions of its prefix,
-// so smaller steps would multiply the work, and other writes would wait nearly as long.
-const stepShare = 16
+const (
+	// stepShare is the reciprocal of the share of a large history that one step removes. Every Enable reads all revisions of its
+	// prefix, so smaller steps would multiply the work, and other writes would wait nearly as long.
+	stepShare = 16
+	// maxStep limits that share, in revisions.
+	maxStep = 50_000
+)
 
-// Steps returns the settings to enable before s, in order, so that no single Enable removes many revisions. Their limits descend from
-// the present ones to those of s. A step removes about batch revisions, or a sixteenth of the history if that is more. It cannot
-// lower MaxRevisions by less than one, which may remove a revision of every key.
-func (s *Setting) Steps(tx *state.Tx, batch int) (steps []Setting) {
+// A Plan divides the work of enabling a setting into log entries.
+type Plan struct {
+	// Steps are the settings to enable first, in order. Their limits descend from the present ones to the requested ones.
+	Steps []Setting
+	// TakenOver is the number of revisions that a new prefix takes over from the enclosing one. One entry moves them all.
+	TakenOver int
+	// KeysAbove is the number of keys that have more than MaxRevisions. One entry removes a revision of each.
+	KeysAbove int
+}
+
+// Plan returns the plan for enabling s. A step removes about batch revisions, or more in a large history: see stepShare.
+func (s *Setting) Plan(tx *state.Tx, batch int) (p Plan) {
 	present := SettingFor(tx, s.Prefix)
-	if present == nil || (s.MaxRevisions >= present.MaxRevisions && s.MaxBytes >= present.MaxBytes) {
-		return nil
+	if present == nil {
+		return p
+	}
+	isNew := present.Prefix != s.Prefix
+	lowers := s.MaxRevisions < present.MaxRevisions || s.MaxBytes < present.MaxBytes
+	if !isNew && !lowers {
+		return p
 	}
 	c := s.countRevisions(tx)
-	if c.revisions <= batch {
-		return nil
+	if isNew {
+		p.TakenOver = c.revisions
 	}
-	batch = max(batch, c.revisions/stepShare)
+	if s.MaxRevisions < len(c.keysAbove) {
+		p.KeysAbove = c.keysAbove[s.MaxRevisions]
+	}
+	if lowers && c.revisions > batch {
+		p.Steps = s.steps(present, c, batch)
+	}
+	return p
+}
+
+func (s *Setting) steps(present *Setting, c revisionCounts, batch int) (steps []Setting) {
+	batch = max(batch, min(c.revisions/stepShare, maxStep))
 
 	// Enable enforces the count first, so the steps do too. Otherwise they would evict revisions that fit in the end.
 	step, removed := *s, 0
@@ -37,7 +64,7 @@ func (s *Setting) Steps(tx *state.Tx, batch int) (steps []Setting) {
 	}
 
 	step.MaxRevisions, step.MaxBytes = s.MaxRevisions, c.bytes
-	stride := max(int64(batch)*revisionOverhead, c.bytes/stepShare)
+	stride := max(int64(batch)*revisionOverhead, min(c.bytes/stepShare, maxStep*revisionOverhead))
 	if removed == 0 { // otherwise the next step completes the count
 		step.MaxBytes -= stride
 	}
