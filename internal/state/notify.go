@@ -31,25 +31,66 @@ func (e *edit) notify(old []*node) {
 		return
 	}
 	for slot, root := range old {
-		root.fireMissing("", e.trees[slot].root)
+		root.fireMissing(cursor{node: e.trees[slot].root})
 	}
 }
 
-// fireMissing fires the triggers of the nodes and leaves under n that are not part of the tree at root. parent is the key of n's parent.
-func (n *node) fireMissing(parent string, root *node) {
-	key := parent + n.prefix
-	l, current := root.find(key)
-	if current == n {
+// fireMissing fires the triggers of the nodes and leaves under n that are not part of another tree. other is at n's key in that tree.
+func (n *node) fireMissing(other cursor) {
+	if other.node == n {
 		return
 	}
 	n.changed.fire()
-	if n.leaf != nil && n.leaf != l {
+	if n.leaf != nil && n.leaf != other.leaf() {
 		n.leaf.changed.fire()
 	}
 	for _, e := range n.edges {
-		if i, found := current.edge(e.label); found && current.edges[i].node == e.node {
-			continue // saves the search from the root
+		if other.child(e.label) != e.node { // an unchanged child need not be read
+			e.node.fireMissing(other.advance(e.node.prefix))
 		}
-		e.node.fireMissing(key, root)
 	}
+}
+
+// A cursor is at a key in a tree. It is zero if no key of the tree starts with that key.
+type cursor struct {
+	node *node
+	rest string // the end of node's prefix, which lies beyond the key
+}
+
+// leaf returns the leaf of the cursor's key, or nil.
+func (c cursor) leaf() *leaf {
+	if c.node == nil || c.rest != "" {
+		return nil
+	}
+	return c.node.leaf
+}
+
+// child returns the node whose prefix follows the cursor's key and begins with label, or nil.
+func (c cursor) child(label byte) *node {
+	if c.node == nil || c.rest != "" {
+		return nil
+	}
+	if pos, found := c.node.edge(label); found {
+		return c.node.edges[pos].node
+	}
+	return nil
+}
+
+// advance returns the cursor of c's key followed by suffix.
+func (c cursor) advance(suffix string) cursor {
+	for suffix != "" {
+		if c.rest == "" {
+			next := c.child(suffix[0])
+			if next == nil {
+				return cursor{}
+			}
+			c = cursor{next, next.prefix}
+		}
+		common := commonPrefix(suffix, c.rest)
+		if common == 0 {
+			return cursor{}
+		}
+		suffix, c.rest = suffix[common:], c.rest[common:]
+	}
+	return c
 }

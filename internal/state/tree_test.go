@@ -220,7 +220,7 @@ func (tr *modelTest) transaction() {
 		if tr.clock%2 == 0 {
 			e.notify([]*node{before.root})
 		} else { // as in a large edit
-			before.root.fireMissing("", e.trees[0].root)
+			before.root.fireMissing(cursor{node: e.trees[0].root})
 		}
 		tr.root = e.roots()[0]
 	}
