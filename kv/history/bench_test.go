@@ -59,3 +59,26 @@ func BenchmarkLowerLimit(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkWriteWithLongHistory measures a write to a key that has the most revisions.
+func BenchmarkWriteWithLongHistory(b *testing.B) {
+	db, err := state.Open(kv.Tables()...)
+	if err != nil {
+		b.Fatal(err)
+	}
+	tx := db.Write(1)
+	defer tx.Abort()
+	(&revision.Setting{MaxRevisions: maxRevisions, MaxAge: "1h", MaxBytes: 1 << 30}).Enable(tx, 1)
+	revision.StartUndo(tx, 1)
+	kv.StartBounds(tx)
+	write := func() {
+		tx.Advance(tx.Index() + 1)
+		kv.Set(tx, &kv.Entry{Key: "app/key", Flags: tx.Index()})
+	}
+	for range maxRevisions {
+		write()
+	}
+	for b.Loop() {
+		write()
+	}
+}

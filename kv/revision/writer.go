@@ -47,15 +47,23 @@ func (w *writer) edit(stored []*record) {
 
 // flush stores the records of the open key.
 func (w *writer) flush() {
-	for _, r := range w.edited {
-		if !w.isStored(r) {
-			records.Insert(w.tx, r)
+	edited := w.edited
+	for _, old := range w.stored {
+		for len(edited) > 0 && edited[0].Revision.Index < old.Revision.Index {
+			records.Insert(w.tx, edited[0])
+			edited = edited[1:]
 		}
+		if len(edited) == 0 || edited[0].Revision.Index > old.Revision.Index {
+			records.Delete(w.tx, old)
+			continue
+		}
+		if edited[0] != old {
+			records.Insert(w.tx, edited[0])
+		}
+		edited = edited[1:]
 	}
-	for _, r := range w.stored {
-		if _, retained := search(w.edited, r); !retained {
-			records.Delete(w.tx, r)
-		}
+	for _, r := range edited {
+		records.Insert(w.tx, r)
 	}
 }
 
