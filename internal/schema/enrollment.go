@@ -14,7 +14,7 @@ func ReadCluster(archive io.Reader) (cluster *enrollment.Cluster, err error) {
 	_, err = snapshot.Read(archive, func(rows io.Reader) error {
 		return state.VerifyRows(rows, func(row state.Row) {
 			if c, ok := row.(*enrollment.Cluster); ok {
-				cluster = c
+				cluster = new(*c)
 			}
 		}, Tables()...)
 	})

@@ -56,7 +56,15 @@ func (w *quotaWorld) snapshot() []byte {
 func (w *quotaWorld) usage(snapshot []byte) map[string]*quota.Account {
 	accounts, tx := map[string]*quota.Account{}, w.db.Read()
 	var rows []state.Row
-	if err := state.VerifyRows(bytes.NewReader(snapshot), func(r state.Row) { rows = append(rows, r) }, Tables()...); err != nil {
+	collect := func(r state.Row) {
+		switch r := r.(type) {
+		case *kv.Entry:
+			rows = append(rows, new(*r))
+		case *catalog.Instance:
+			rows = append(rows, new(*r))
+		}
+	}
+	if err := state.VerifyRows(bytes.NewReader(snapshot), collect, Tables()...); err != nil {
 		w.Fatal(err)
 	}
 	for q := range quota.Table.All(tx) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 
 	"github.com/tinylib/msgp/msgp"
 )
@@ -98,23 +99,33 @@ func Verify(r io.Reader, tables ...AnyTable) error {
 	return VerifyRows(r, func(Row) {}, tables...)
 }
 
-// VerifyRows is like Verify, and also passes each row to visit.
+// VerifyRows is like Verify, and also passes each row to visit, which must copy a row to retain it. Rows are reused, because their
+// garbage would make a server collect its whole heap several times.
 func VerifyRows(r io.Reader, visit func(Row), tables ...AnyTable) error {
-	return scan(msgp.NewReaderSize(r, 256<<10), append([]AnyTable{indexes}, tables...), func(t AnyTable, row Row) error {
+	rows := map[int]Row{} // by table ID
+	reusedRow := func(t AnyTable) Row {
+		if rows[t.tableID()] == nil {
+			rows[t.tableID()] = t.newRow()
+		}
+		row := rows[t.tableID()]
+		reflect.ValueOf(row).Elem().SetZero()
+		return row
+	}
+	return scan(msgp.NewReaderSize(r, 256<<10), append([]AnyTable{indexes}, tables...), reusedRow, func(t AnyTable, row Row) error {
 		visit(row)
 		return t.check(row)
 	})
 }
 
 func (db *DB) load(tx *Tx, in *msgp.Reader) error {
-	return scan(in, db.tables, func(t AnyTable, row Row) error { return t.load(tx, row) })
+	return scan(in, db.tables, AnyTable.newRow, func(t AnyTable, row Row) error { return t.load(tx, row) })
 }
 
 // maxNameLen is the maximum length of a table name, in bytes.
 const maxNameLen = 1 << 10
 
-// scan reads a snapshot and visits its rows.
-func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) error {
+// scan reads a snapshot and visits its rows. It decodes each into the result of emptyRow.
+func scan(in *msgp.Reader, known []AnyTable, emptyRow func(AnyTable) Row, visit func(AnyTable, Row) error) error {
 	in.SetMaxStringLength(maxNameLen)
 	if magic, err := in.ReadString(); err != nil || magic != snapshotMagic {
 		return fmt.Errorf("%w: missing Lictor snapshot header", ErrCorrupt)
@@ -127,19 +138,21 @@ func scan(in *msgp.Reader, known []AnyTable, visit func(AnyTable, Row) error) er
 		tables[t.Name()] = t
 	}
 	var raw bytes.Buffer
+	nameBuffer := make([]byte, maxNameLen)
 	for {
-		name, err := in.ReadString()
+		name, err := in.ReadStringAsBytes(nameBuffer)
 		if err != nil {
 			return fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
-		if name == "" {
+		if len(name) == 0 {
 			return expectEOF(in)
 		}
-		t := tables[name]
+		t := tables[string(name)]
 		if t == nil {
 			return fmt.Errorf("%w: unknown table %q; a newer Lictor version may have saved it", ErrCorrupt, name)
 		}
-		row, err := readRow(in, t, &raw)
+		row := emptyRow(t)
+		err = readRow(in, row, &raw)
 		if err == nil {
 			err = visit(t, row)
 		}
@@ -159,12 +172,11 @@ func expectEOF(in *msgp.Reader) error {
 
 // readRow reads one row. It buffers the raw bytes before decoding, so that a corrupt length cannot allocate more memory than the
 // stream contains.
-func readRow(in *msgp.Reader, t AnyTable, raw *bytes.Buffer) (Row, error) {
+func readRow(in *msgp.Reader, row Row, raw *bytes.Buffer) error {
 	raw.Reset()
 	if _, err := in.CopyNext(raw); err != nil {
-		return nil, err
+		return err
 	}
-	row := t.newRow()
 	_, err := row.UnmarshalMsg(raw.Bytes())
-	return row, err
+	return err
 }

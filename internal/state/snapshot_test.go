@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"reflect"
 	"runtime"
 	"strings"
 	"testing"
@@ -175,4 +176,22 @@ func FuzzRestore(f *testing.F) {
 			z.snapshot()
 		}
 	})
+}
+
+func TestVerifyRowsPassesEachRowAsItWasStored(t *testing.T) {
+	z := populated(t)
+	tx, visited := z.db.Read(), 0
+	err := state.VerifyRows(bytes.NewReader(z.snapshot()), func(row state.Row) {
+		got, isPet := row.(*pet)
+		if !isPet {
+			return
+		}
+		visited++
+		if want := z.pets.Get(tx, state.Key(got.Name)); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}, z.pets)
+	if err != nil || visited != 49 {
+		t.Errorf("visited %d of 49 rows: %v", visited, err)
+	}
 }
