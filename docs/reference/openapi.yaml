@@ -1816,7 +1816,7 @@ paths:
       description: |-
         List what keeps failing on this agent, with the last error, root cause first.
 
-        Permission: `agent:read`. With `tokens`, also `service:read`.
+        Permission: `agent:read`. With `tokens`, also `service:read`. A sidecar is listed only with `service:read` on its own name.
       operationId: getAgentProblems
       parameters:
         - allowEmptyValue: true
