@@ -9,7 +9,7 @@ import (
 
 // The Makefile sets these with the linker's -X flag. It reads the default version from this file.
 var (
-	lictorVersion = "0.14.0-dev"
+	lictorVersion = "0.14.0"
 	buildCommit   string
 	buildDate     string
 )
