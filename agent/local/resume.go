@@ -98,13 +98,16 @@ func (l loader) resumeChecks() {
 func (l loader) finishStartup() error {
 	remaining := l.startup.remaining
 	l.startup = nil
+	ids := sortedKeys(l.Checks())
 	l.mu.Lock()
 	l.supervisor.reroute()
+	for _, id := range ids {
+		l.deriveAliasStatus(l.table.check(id))
+	}
 	l.mu.Unlock()
-	for _, id := range sortedKeys(l.Checks()) {
+	for _, id := range ids {
 		l.mu.Lock()
 		c := l.table.check(id)
-		l.deriveAliasStatus(c)
 		err := l.supervisor.runCheck(c, remaining[id])
 		if err != nil && c.source == API {
 			l.markCannotRun(c, err)
@@ -120,7 +123,8 @@ func (l loader) finishStartup() error {
 }
 
 // deriveAliasStatus gives a local alias without a retained status that of its target. The first sync can precede the alias's first
-// result, and would take a healthy instance out of discovery. The check's row is not shared yet, and the caller holds mu.
+// result, and would take a healthy instance out of discovery. It changes the row in place and wakes no other alias,
+// so no check may run yet. The caller holds mu.
 func (l loader) deriveAliasStatus(c *check) {
 	if !l.table.isLocalAlias(c) || c.resumed.Retained || c.cannotRun {
 		return

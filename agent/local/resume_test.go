@@ -303,3 +303,26 @@ func TestNewAliasHasItsStatusBeforeTheFirstSync(t *testing.T) {
 		})
 	}
 }
+
+// Without output, an alias's first result changes nothing if it confirms the status, so it wakes no alias that mirrors it.
+func TestChainOfAliasesPassesAfterTheStart(t *testing.T) {
+	const chains = 1000 // so that the first aliases run while the last ones start
+	define := func(c *Config) {
+		scheduled(c)
+		c.Settings.DiscardCheckOutput = true
+		c.Definitions.Services = []*catalog.ServiceDefinition{{Name: "db"}}
+		for i := range chains {
+			inner := &catalog.ServiceDefinition{Name: fmt.Sprint("inner", i), Check: &catalog.CheckDefinition{AliasService: "db"}}
+			front := &catalog.ServiceDefinition{Name: fmt.Sprint("front", i), Check: &catalog.CheckDefinition{AliasService: inner.Name}}
+			c.Definitions.Services = append(c.Definitions.Services, inner, front)
+		}
+	}
+	running(t, define, func(b *fixture) {
+		for i := range chains {
+			id := fmt.Sprint("service:front", i)
+			if got := b.mem.check(id).Status; got != catalog.Passing {
+				t.Fatalf("%s is %s, although its target passes", id, got)
+			}
+		}
+	})
+}
