@@ -57,8 +57,7 @@ func TestTroubleshootService(t *testing.T) {
 		test func(diagnosed, *testing.T)
 	}{
 		{"stopped_sidecars", diagnosed.checkStoppedSidecars}, {"intentions", diagnosed.checkIntentions}, {"empty_subset", diagnosed.checkEmptySubset},
-		{"application", diagnosed.checkApplication}, {"misspelled", diagnosed.checkMisspelled}, {"token", diagnosed.checkToken},
-		{"transparent_proxy", diagnosed.checkTransparent},
+		{"application", diagnosed.checkApplication}, {"misspelled", diagnosed.checkMisspelled}, {"transparent_proxy", diagnosed.checkTransparent},
 	} {
 		if !t.Failed() {
 			t.Run(c.name, func(t *testing.T) {
@@ -67,6 +66,9 @@ func TestTroubleshootService(t *testing.T) {
 				sub.requireHealthy(t)
 			})
 		}
+	}
+	if !t.Failed() {
+		m.checkToken(t) // last, because the agent lists the hidden read for some minutes
 	}
 }
 
@@ -141,7 +143,8 @@ service "api" { policy = "read" }`
 	var created token
 	m.put("acl/policy", object{"Name": "narrow", "Rules": rules})
 	must(t, m.Call("PUT", "/v1/acl/token", object{"Policies": []object{{"Name": "narrow"}}}, &created))
-	awaitDiagnosis(t, m.as(created.SecretID), "web", 2, `upstream "api": the token sees no healthy instance`, `upstream "db" was not checked: the token cannot read it`)
+	awaitDiagnosis(t, m.as(created.SecretID), "web", 3, `upstream "api": the token sees no healthy instance`, `upstream "db" was not checked: the token cannot read it`,
+		"[read_hidden_by_acls")
 }
 
 func (m diagnosed) checkTransparent(t *testing.T) {
