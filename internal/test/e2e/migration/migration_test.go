@@ -34,7 +34,7 @@ func TestNewHostsAndBack(t *testing.T) {
 	writeQuietData(c, old[0])
 	load := startLoad(c, clients)
 	checkAwaitingRestore(c, servers[0])
-	c.run(c.lictor, "migrate", "check", "-http-addr="+old[0].Addr("http"), "-config-file="+old[0].configFile())
+	awaitNoBlockers(c, old[0])
 
 	cutover := []string{"migrate", "cutover", "-from=" + httpAddrs(old), "-to=" + httpAddrs(servers), "-stop-command=./stop"}
 	indexes := quietIndexes(c, clients[0], nil)
