@@ -77,15 +77,18 @@ func (h *host) datagrams(f fault, network, addr string, respond func([]byte) []b
 	return received
 }
 
-// pipe creates a named pipe that holds one page, copies what arrives there to out, and returns its path.
+// pipe creates a named pipe, copies what arrives there to out, and returns its path. With neverReads, the pipe holds one page, so that
+// it is soon full. One that was gone cannot be shrunk, because the waiting agent may write more than that as soon as it is open again.
 func (h *host) pipe(f fault, out io.Writer) string {
 	path := filepath.Join(h.dir, h.name())
 	h.must(syscall.Mkfifo(path, 0o600))
 	receiver(h, f, func() *os.File {
 		fd, err := unix.Open(path, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0) // a reader that can also write never sees the end
 		h.must(err)
-		_, err = unix.FcntlInt(uintptr(fd), unix.F_SETPIPE_SZ, os.Getpagesize())
-		h.must(err)
+		if f == neverReads {
+			_, err = unix.FcntlInt(uintptr(fd), unix.F_SETPIPE_SZ, os.Getpagesize())
+			h.must(err)
+		}
 		return os.NewFile(uintptr(fd), path)
 	}, func(p *os.File) { _, _ = io.Copy(out, p) })
 	return path
