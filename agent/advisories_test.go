@@ -15,6 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"lictor/httpapi"
+	"lictor/internal/test/kit/liveheap"
 )
 
 // advisories maps each class of vulnerability that has affected similar systems to the tests that guard against it.
@@ -461,11 +462,11 @@ func TestAdvisory24Peers(t *testing.T) {
 		}
 	}
 	round()
-	before := heap()
+	before := liveheap.Bytes()
 	for range 50 {
 		round()
 	}
-	if after := heap(); after > before+8<<20 {
+	if after := liveheap.Bytes(); after > before+8<<20 {
 		t.Errorf("the heap was %d MiB and is %d MiB", before>>20, after>>20)
 	}
 	for _, exports := range []string{`[{"Name": "web", "Consumers": [{"Peer": "far"}, {"Peer": ""}, {}]}]`, `[{"Name": "*", "Consumers": null}]`, `[{}]`, `[{"Name": "web", "Consumers": [{"Peer": "*"}]}]`} {

@@ -5,11 +5,12 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/miekg/dns"
+
+	"lictor/internal/test/kit/liveheap"
 )
 
 // The API cannot make the agent run a program unless enable_script_checks is set. Remotely registered script checks are a known way
@@ -67,18 +68,12 @@ func TestMissingNamesUseBoundedMemory(t *testing.T) {
 			s.dig(fmt.Sprintf("no%d.service.consul.", from+i), dns.TypeA)
 		}
 	}
-	heap := func() uint64 {
-		runtime.GC()
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		return m.HeapAlloc
-	}
-	before := heap()
+	before := liveheap.Bytes()
 	lookUp(4000, 0)
 	if results, _ := s.views.Size(); results > 20_000 {
 		t.Errorf("%d results are cached", results)
 	}
-	if grown := int64(heap()) - int64(before); grown > 64<<20 {
+	if grown := liveheap.Bytes() - before; grown > 64<<20 {
 		t.Errorf("12,000 queries retained %d bytes", grown)
 	}
 	s.checkHealthy()

@@ -20,16 +20,9 @@ import (
 	"lictor/agent/server"
 	"lictor/catalog"
 	"lictor/internal/rpc"
+	"lictor/internal/test/kit/liveheap"
 	"lictor/internal/view"
 )
-
-// heap returns the live heap in bytes after a garbage collection.
-func heap() uint64 {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return m.HeapAlloc
-}
 
 // descriptors returns the number of open file descriptors, or 0 if it is unknown.
 func descriptors() int {
@@ -39,12 +32,12 @@ func descriptors() int {
 
 // resourceBaseline records resource usage. The returned function fails the test unless usage returns to that level.
 func (s *testAgent) resourceBaseline() func() {
-	goroutines, files, before := runtime.NumGoroutine(), descriptors(), heap()
+	goroutines, files, before := runtime.NumGoroutine(), descriptors(), liveheap.Bytes()
 	return func() {
 		s.t.Helper()
 		s.eventually("the goroutines have exited", func() bool { return runtime.NumGoroutine() <= goroutines+20 })
 		s.eventually("the connections are closed", func() bool { return descriptors() <= files+10 })
-		if after := heap(); after > before+16<<20 {
+		if after := liveheap.Bytes(); after > before+16<<20 {
 			s.t.Errorf("the heap was %d MiB and is %d MiB", before>>20, after>>20)
 		}
 	}

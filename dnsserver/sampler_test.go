@@ -17,6 +17,7 @@ import (
 	"lictor/catalog"
 	"lictor/catalog/preparedquery"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/liveheap"
 	"lictor/internal/test/kit/tier"
 	"lictor/internal/view"
 )
@@ -244,14 +245,6 @@ func TestBurstSpreadsOverLargeService(t *testing.T) {
 	})
 }
 
-func liveHeap() int64 {
-	var stats runtime.MemStats
-	runtime.GC()
-	runtime.GC()
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
-}
-
 func TestSamplersShareViewCacheLimit(t *testing.T) {
 	tier.Slow(t)
 	const limit, names = 9 << 20, 10
@@ -276,11 +269,11 @@ func TestSamplersShareViewCacheLimit(t *testing.T) {
 		}
 		resolveAll()
 		resolveAll() // rebuilds the samplers that later results have evicted
-		heap := liveHeap()
+		heap := liveheap.Bytes()
 		_, counted := a.views.Size()
 		time.Sleep(2 * time.Minute)
 		entries, results := a.views.Size()
-		if freed := heap - liveHeap(); counted > limit*5/4 || entries != names || counted == results || freed > (counted-results)*5/4 {
+		if freed := heap - liveheap.Bytes(); counted > limit*5/4 || entries != names || counted == results || freed > (counted-results)*5/4 {
 			t.Errorf("%d bytes with samplers, %d bytes in %d entries without, %d bytes freed", counted, results, entries, freed)
 		}
 

@@ -12,6 +12,7 @@ import (
 
 	"lictor/catalog"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/liveheap"
 	"lictor/internal/view"
 )
 
@@ -78,13 +79,6 @@ func TestQuietServiceStaysSmall(t *testing.T) {
 func BenchmarkNameMemory(b *testing.B) {
 	const names = 300
 	s := newSmallServices(b, names)
-	heap := func() float64 {
-		runtime.GC()
-		runtime.GC() // the second empties the pools
-		var m runtime.MemStats
-		runtime.ReadMemStats(&m)
-		return float64(m.HeapAlloc)
-	}
 	for range b.N { // b.Loop would keep the cache alive
 		client := view.New(view.Config{Source: s.client.Source, Datacenter: "dc1"})
 		view.HandleList(client, catalog.ServiceHealthQuery, (&catalog.Service{}).ServiceHealth())
@@ -93,10 +87,10 @@ func BenchmarkNameMemory(b *testing.B) {
 				b.Fatal(err)
 			}
 		}
-		full := heap()
+		full := liveheap.Bytes()
 		_, counted := client.Size()
 		client.Stop()
-		b.ReportMetric((full-heap())/names, "heap-B/name")
+		b.ReportMetric(float64(full-liveheap.Bytes())/names, "heap-B/name")
 		b.ReportMetric(float64(counted)/names, "counted-B/name")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"lictor/internal/test/kit/gossipmsg"
+	"lictor/internal/test/kit/liveheap"
 	"lictor/internal/test/kit/tier"
 )
 
@@ -132,7 +133,7 @@ func TestMalformedTraffic(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := realPool(t, 1, change)
 			addr := p.Addr().String()
-			before, goroutines := heap(), runtime.NumGoroutine()
+			before, goroutines := liveheap.Bytes(), runtime.NumGoroutine()
 			packets, streams := gossipmsg.Malformed()
 			udp, err := net.Dial("udp", addr)
 			if err != nil {
@@ -165,7 +166,7 @@ func TestMalformedTraffic(t *testing.T) {
 			}
 			other.Stop()
 			eventually(t, "goroutines have exited", func() bool { return runtime.NumGoroutine() <= goroutines+5 })
-			eventually(t, "the heap is as small as before", func() bool { return heap() < before+4<<20 })
+			eventually(t, "the heap is as small as before", func() bool { return liveheap.Bytes() < before+4<<20 })
 		})
 	}
 }
@@ -204,11 +205,4 @@ func openIdleConns(t *testing.T, addr string, n int) []net.Conn {
 		out = append(out, c)
 	}
 	return out
-}
-
-func heap() uint64 {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return m.HeapAlloc
 }

@@ -3,36 +3,29 @@ package kv_test
 import (
 	"bytes"
 	"fmt"
-	"runtime"
 	"testing"
 
 	"lictor/internal/quota"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/liveheap"
 	"lictor/kv"
 	"lictor/kv/revision"
 )
 
-func liveHeap() int64 {
-	runtime.GC()
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
-}
-
 // Readers see the deleted keys until the commit, so all that the transaction holds comes on top of them.
 func TestRecursiveDeleteNeedsLessMemoryThanHalfOfItsKeys(t *testing.T) {
 	db := newLog(t).DB()
-	empty := liveHeap()
+	empty := liveheap.Bytes()
 	tx := db.Write(1)
 	for i := range 30_000 {
 		kv.Set(tx, &kv.Entry{Key: fmt.Sprintf("jobs/%06d/status", i), Value: make([]byte, 64)})
 	}
 	tx.Commit()
-	filled := liveHeap()
+	filled := liveheap.Bytes()
 	tx = db.Write(2)
 	defer tx.Abort()
 	kv.RemoveTree(tx, "jobs/")
-	if keys, grown := filled-empty, liveHeap()-filled; grown > keys/2 {
+	if keys, grown := filled-empty, liveheap.Bytes()-filled; grown > keys/2 {
 		t.Errorf("deleting %d KiB of keys takes %d KiB", keys>>10, grown>>10)
 	}
 }

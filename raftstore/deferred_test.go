@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -14,16 +13,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"lictor/internal/state"
+	"lictor/internal/test/kit/liveheap"
 	"lictor/kv"
 	"lictor/raftstore/storage"
 )
-
-func heapInUse() int64 {
-	runtime.GC()
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
-}
 
 // The servers share a process, so the heap includes the leader that sends the log and the follower that applies it.
 func TestLargeLogIsNotLoadedAtOnce(t *testing.T) {
@@ -39,7 +32,7 @@ func TestLargeLogIsNotLoadedAtOnce(t *testing.T) {
 					conf.Schema.Applied = func(tx *state.Tx) {
 						if measure.Load() && tx.Index()%16 == 0 {
 							time.Sleep(time.Second) // Raft reads ahead as far as it can
-							peak.Store(max(peak.Load(), heapInUse()))
+							peak.Store(max(peak.Load(), liveheap.Bytes()))
 						}
 					}
 				}, ids...)
@@ -57,7 +50,7 @@ func TestLargeLogIsNotLoadedAtOnce(t *testing.T) {
 					c.kill(id)
 				}
 				time.Sleep(30 * time.Second) // Smaller batches that were started earlier have failed by then.
-				before := heapInUse()
+				before := liveheap.Bytes()
 				measure.Store(true)
 				c.start(id)
 				c.await("the log is applied", func() bool { return value(c.server(id).Node, "key") == last })

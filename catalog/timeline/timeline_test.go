@@ -15,6 +15,7 @@ import (
 	"lictor/catalog"
 	"lictor/internal/acl"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/liveheap"
 	"lictor/internal/test/kit/tier"
 	"lictor/raftstore"
 )
@@ -404,12 +405,6 @@ func (r *replica) checkConsistency() {
 func TestHeapStaysNearMaxBytes(t *testing.T) {
 	tier.Slow(t)
 	const maxBytes = 2 << 20
-	heap := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
-	}
 	r := newReplica(t, maxBytes)
 	for i := range 3000 {
 		cmd := registration(fmt.Sprint("worker-", i/10), fmt.Sprintf("service%d-%08x", i%50, uint32(i)*2654435761), "passing")
@@ -420,9 +415,9 @@ func TestHeapStaysNearMaxBytes(t *testing.T) {
 	if err := r.DB().Restore(bytes.NewReader(r.snapshot())); err != nil {
 		t.Fatal(err)
 	}
-	events, full := ReadStatus(r.DB().Read()).Events, heap()
+	events, full := ReadStatus(r.DB().Read()).Events, liveheap.Bytes()
 	r.apply(&Configure{})
-	used := full - heap()
+	used := full - liveheap.Bytes()
 	runtime.KeepAlive(r)
 	t.Logf("%d events take %d bytes of heap, with a limit of %d", events, used, maxBytes)
 	if used < maxBytes/2 || used > maxBytes*11/10 {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"lictor/internal/state"
+	"lictor/internal/test/kit/liveheap"
 )
 
 // A keyWatcher is a read whose watch is either polled or awaited.
@@ -181,14 +182,14 @@ func TestFinishedWaitsAreForgotten(t *testing.T) {
 	z := newFixture(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	before := liveHeap()
+	before := liveheap.Bytes()
 	for i := range 20_000 {
 		tx := z.db.Read()
 		z.pets.Get(tx, fmt.Sprint(i))
 		z.pets.Prefix(tx, "id", fmt.Sprint(i))
 		_ = tx.Watch().Wait(ctx)
 	}
-	if grown := liveHeap() - before; grown > 256<<10 {
+	if grown := liveheap.Bytes() - before; grown > 256<<10 {
 		t.Errorf("finished waits retain %d KiB", grown>>10)
 	}
 	z.insert(&pet{Name: "rex"}) // keeps the DB alive

@@ -2,28 +2,21 @@ package state_test
 
 import (
 	"fmt"
-	"runtime"
 	"testing"
 
 	"lictor/internal/state"
+	"lictor/internal/test/kit/liveheap"
 )
-
-func liveHeap() int64 {
-	runtime.GC()
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
-}
 
 func TestOpenTransactionDoesNotRetainReplacedRows(t *testing.T) {
 	pets := newPetsByName()
 	tx := open(t, pets).Write(1)
 	defer tx.Abort()
-	before := liveHeap()
+	before := liveheap.Bytes()
 	for i := range 50_000 {
 		pets.Insert(tx, &pet{Name: "rex", Age: i})
 	}
-	if grown := liveHeap() - before; grown > 1<<20 {
+	if grown := liveheap.Bytes() - before; grown > 1<<20 {
 		t.Errorf("rewriting one row retains %d KiB", grown>>10)
 	}
 }

@@ -2,7 +2,6 @@ package view_test
 
 import (
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"lictor/internal/foundation/fairqueue"
 	"lictor/internal/rpc"
 	"lictor/internal/state"
+	"lictor/internal/test/kit/liveheap"
 	"lictor/internal/test/kit/tier"
 	"lictor/internal/view"
 	"lictor/internal/view/rowset"
@@ -78,13 +78,10 @@ func serve[A comparable, R any](f *memoryFixture, q rpc.Query[A, R], token strin
 // usage returns the bytes that both caches count, and the live heap.
 func (f *memoryFixture) usage() (counted, live int64) {
 	synctest.Wait()
-	runtime.GC()
-	runtime.GC() // the second empties the pools
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
+	live = liveheap.Bytes()
 	_, server := f.server.Size()
 	_, client := f.client.Size()
-	return server + client, int64(m.HeapAlloc)
+	return server + client, live
 }
 
 func TestCacheCountsWhatItHolds(t *testing.T) {

@@ -7,14 +7,8 @@ import (
 	"testing"
 
 	"lictor/internal/foundation/sys/heapsize"
+	"lictor/internal/test/kit/liveheap"
 )
-
-func liveHeap() int {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int(m.HeapAlloc)
-}
 
 func TestOfIsCloseToTheHeap(t *testing.T) {
 	type row struct {
@@ -39,11 +33,11 @@ func TestOfIsCloseToTheHeap(t *testing.T) {
 		},
 	} {
 		values := make([]any, 1000)
-		before := liveHeap()
+		before := liveheap.Bytes()
 		for i := range values {
 			values[i] = build()
 		}
-		live := (liveHeap() - before) / len(values)
+		live := int(liveheap.Bytes()-before) / len(values)
 		if got := heapsize.Of(values[0]); got < live*4/5 || got > live*5/4 {
 			t.Errorf("%s: estimated %d bytes, and the heap has %d", name, got, live)
 		}

@@ -3,10 +3,11 @@ package simulation
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"runtime/pprof"
 	"strconv"
 	"strings"
+
+	"lictor/internal/test/kit/liveheap"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 // An idleLevel is what the process uses before the workload.
 type idleLevel struct {
 	goroutines map[string]int // by function
-	heap       uint64
+	heap       int64
 }
 
 func (p *plan) checksIdleLevel() bool {
@@ -35,15 +36,7 @@ func (s *simulation) measureIdleLevel() idleLevel {
 	if !s.checksIdleLevel() {
 		return idleLevel{}
 	}
-	return idleLevel{goroutines(), liveHeap()}
-}
-
-func liveHeap() uint64 {
-	runtime.GC()
-	runtime.GC() // the second one empties sync.Pools
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return stats.HeapAlloc
+	return idleLevel{goroutines(), liveheap.Bytes()}
 }
 
 // isIdle compares the goroutines and the heap with those before the workload. Each subscription has a goroutine at both ends.
@@ -65,7 +58,7 @@ func (s *simulation) isIdle() error {
 	for _, n := range s.nodes {
 		allowance += heapAllowance + copiesOfData*n.written.Load() + cachedLookupSize*n.lookups.Load()
 	}
-	if heap := liveHeap(); heap > s.idle.heap+allowance {
+	if heap := liveheap.Bytes(); heap > s.idle.heap+int64(allowance) {
 		return fmt.Errorf("the heap has %d KiB, %d before the workload, and may grow by %d", heap>>10, s.idle.heap>>10, allowance>>10)
 	}
 	return nil
