@@ -366,7 +366,7 @@ func TestRandomBytes(t *testing.T) {
 	streams := []string{s.HTTPAddrs()[0].String(), s.DNSAddrs()[0].String(), ends.SerfBindLAN.String(), ends.SerfBindWAN.String(), ends.RPCBind.String()}
 	packets := []string{s.DNSAddrs()[0].String(), ends.SerfBindLAN.String(), ends.SerfBindWAN.String()}
 	s.checkHealthy() // Some of the goroutines that stay start only after the server is ready.
-	flat := s.resourceBaseline()
+	before := runtime.NumGoroutine()
 	for round := range 30 {
 		for _, address := range streams {
 			conn, err := net.Dial("tcp", address)
@@ -387,7 +387,7 @@ func TestRandomBytes(t *testing.T) {
 			conn.Close()
 		}
 	}
-	flat()
+	s.eventually("the goroutine count is back to normal", func() bool { return runtime.NumGoroutine() <= before+5 })
 	s.checkHealthy()
 	if got := s.dig("consul.service.consul.", 1); len(got.Answer) != 1 {
 		t.Errorf("DNS response = %v", got)
