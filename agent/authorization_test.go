@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -32,16 +33,24 @@ func (s *denyAll) ID() string                                  { return s.id }
 func (s *denyAll) Accessor() string                            { return s.id }
 
 // fakeResolver allows everything for the empty token and the management token, and resolves any other to its own denyAll.
-type fakeResolver struct{ authorizers map[string]*denyAll }
+// The agent also calls it after a response, to report a hidden read.
+type fakeResolver struct {
+	mu          sync.Mutex
+	authorizers map[string]*denyAll
+}
 
 func (p *fakeResolver) resolve(_ context.Context, token string) (acl.Authorizer, error) {
 	if token == "" || token == management {
 		return acl.AllowAll(), nil
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	return p.authorizers[token], nil
 }
 
 func (p *fakeResolver) next() *denyAll {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	s := &denyAll{id: fmt.Sprintf("denied-%d", len(p.authorizers))}
 	p.authorizers[s.id] = s
 	return s
